@@ -9,7 +9,7 @@ use symbolon_core::state::{Group, schema_of};
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, all, all_at, change, check_free, fields, list, made, show_list};
+use super::{WaitArgs, all, all_at, change, check_free, fields, made, names};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -41,6 +41,18 @@ pub(in crate::cli) enum GroupCommand {
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Change the name under which a group is shown.
+    ///
+    /// Memberships and access rules continue to apply. Apps keep receiving the original name, unless they have
+    /// current_names=true.
+    Rename {
+        /// The group name.
+        name: String,
+        /// The new group name.
+        new_name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
@@ -78,17 +90,22 @@ pub(in crate::cli) fn known_fields() -> Fields {
 impl GroupCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         match self {
-            GroupCommand::List => list::<GroupResponse>(node, "groups", &[field("name"), field("description")]).await,
+            GroupCommand::List => {
+                let groups = all::<GroupResponse>(node, "groups").await?;
+                names::show_list(node, groups, &[field("name"), field("description")])
+            }
             GroupCommand::Show { name } => {
                 let mut group = node.ask(("GET", &path(&name)), None).await?;
                 group.decode::<GroupResponse>()?;
+                let name_of =
+                    |user: UserResponse| user.current_username.filter(|_| !node.json).unwrap_or(user.username);
                 group.json["members"] =
-                    members(node, &name).await?.into_iter().map(|(user, _)| user.username).collect();
+                    members(node, &name).await?.into_iter().map(|(user, _)| name_of(user)).collect();
                 if node.json { show::json(&group.json) } else { show::fields(&group.json) }
             }
             GroupCommand::Members { name } => {
                 let columns = [column("user", "username"), field("name"), field("email"), field("disabled")];
-                show_list(node, members(node, &name).await?, &columns)
+                names::show_list(node, members(node, &name).await?, &columns)
             }
             GroupCommand::Add { name, fields, wait } => {
                 check_free(node, &path(&name), &format!("group {name}")).await?;
@@ -100,6 +117,9 @@ impl GroupCommand {
                 let body = known_fields().change(node, &path(&name), &fields).await?.into();
                 let done = format!("saved group {name}");
                 change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
+            }
+            GroupCommand::Rename { name, new_name, wait } => {
+                names::rename(node, &path(&name), &format!("group {name}"), new_name, &wait).await
             }
             GroupCommand::Join(args) => args.run(node, true).await,
             GroupCommand::Leave(args) => args.run(node, false).await,

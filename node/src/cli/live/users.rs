@@ -12,7 +12,7 @@ use symbolon_server::date::date_time;
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change, change_or, fields, holders, list, made, one, query_string};
+use super::{WaitArgs, all, change, change_or, fields, holders, made, names, one, query_string};
 use crate::cli::{Failure, ask_new_password, hash};
 
 #[derive(Subcommand)]
@@ -26,7 +26,7 @@ pub(in crate::cli) enum UserCommand {
     },
     /// Add a user. The password is read from standard input, unless a field sets it.
     Add {
-        /// The username, which cannot be changed later.
+        /// The username.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
@@ -46,7 +46,7 @@ pub(in crate::cli) enum UserCommand {
     /// The link is single-use and valid for 7 days. For an existing user who has no password yet, the command
     /// creates a new link.
     Invite {
-        /// The username, which cannot be changed later.
+        /// The username.
         name: String,
         #[arg(value_name = "FIELD", help = fields::HELP)]
         fields: Vec<String>,
@@ -82,6 +82,18 @@ pub(in crate::cli) enum UserCommand {
         /// Read a new password from standard input.
         #[arg(long)]
         password: bool,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
+    /// Change the name under which a user is shown and signs in.
+    ///
+    /// Former names keep working, and stay reserved until the user is deleted. Apps keep receiving the original name,
+    /// unless they have current_names=true.
+    Rename {
+        /// The username.
+        name: String,
+        /// The new username.
+        new_name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
@@ -178,6 +190,7 @@ pub(in crate::cli) fn known_fields() -> Fields {
 /// a membership changed. Each gets its own request, because older nodes do not apply `groups` in an update.
 async fn set_groups(node: &RemoteNode, path: &str, groups: &[String], wait: &WaitArgs) -> Result<bool, Failure> {
     let known = node.get::<UserResponse>(path).await?.groups;
+    let groups = names::group_keys(node, groups, &known).await?;
     let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "added the user to"));
     let old =
         known.iter().filter(|group| !groups.contains(group)).map(|group| ("DELETE", group, "removed the user from"));
@@ -259,7 +272,8 @@ async fn invite(
 
 /// The first field of a new user that the existing user with that name does not have.
 fn first_difference<'a>(new: &'a UserBody, known: &Value) -> Option<&'a str> {
-    let is_member = |group: &String| known["groups"].as_array().is_some_and(|groups| groups.contains(&json!(group)));
+    let groups = ["groups", "current_groups"].into_iter().filter_map(|field| known[field].as_array()).flatten();
+    let is_member = |group: &String| groups.clone().any(|known| known == group);
     let field = new.profile.iter().find(|(name, value)| !is_stored(value, &known[name.as_str()]));
     field.map(|(name, _)| name.as_str()).or((!new.groups.iter().flatten().all(is_member)).then_some("groups"))
 }
@@ -303,6 +317,11 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
     show::line(&link)
 }
 
+async fn list(node: &RemoteNode) -> Result<(), Failure> {
+    let columns = [column("user", "username"), field("name"), field("email"), field("disabled"), field("groups")];
+    names::show_list(node, all::<UserResponse>(node, "users").await?, &columns)
+}
+
 impl UserCommand {
     /// Runs the command if it needs no node; otherwise returns `None`.
     pub(in crate::cli) fn alone(&self) -> Option<Result<(), Failure>> {
@@ -311,9 +330,8 @@ impl UserCommand {
 
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let path = |name: &str| format!("/api/admin/users/{}", segment(name));
-        let columns = [column("user", "username"), field("name"), field("email"), field("disabled"), field("groups")];
         match self {
-            UserCommand::List => list::<UserResponse>(node, "users", &columns).await,
+            UserCommand::List => list(node).await,
             UserCommand::Show { name } => one::<UserResponse>(node, &path(&name)).await,
             UserCommand::Add { name, fields, profile, group, no_password, wait } => {
                 let mut body = new_user(&name, &profile.merge(fields)?, group)?;
@@ -346,6 +364,10 @@ impl UserCommand {
                 }
                 let done = format!("updated user {name}");
                 change(node, ("PATCH", &path(&name)), Some(&json!(body)), &wait, &done).await.map(drop)
+            }
+            UserCommand::Rename { name, new_name, wait } => {
+                let new_name = new_login_name(&new_name).unwrap_or(new_name);
+                names::rename(node, &path(&name), &format!("user {name}"), new_name, &wait).await
             }
             UserCommand::Disable { name, wait } => {
                 let endpoint = ("PUT", &*format!("{}/disabled", path(&name)));

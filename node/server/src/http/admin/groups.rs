@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use symbolon_api::groups::GroupResponse;
 use symbolon_core::admin::{DeleteGroup, EditGroup};
-use symbolon_core::state::{Client, Group, Member as _, Profile, View};
+use symbolon_core::state::{Client, Group, Member as _, Namespace, Profile, View};
 
+use super::names::{aliases, current_name, group_key};
 use super::page::Page;
 use super::read_only::ReadOnly;
 use super::{Admin, change, not_found, receipt_alone, users, with_receipt};
@@ -19,7 +20,12 @@ use crate::http::{ApiError, App};
 
 /// `symbolon group show --json` adds `members` to the response.
 const READ_ONLY: ReadOnly = ReadOnly {
-    fixed: &[("name", None), ("members", Some("/api/admin/users/{name}/groups/{group}"))],
+    fixed: &[
+        ("name", Some("/api/admin/groups/{name}/name")),
+        ("current_name", Some("/api/admin/groups/{name}/name")),
+        ("aliases", None),
+        ("members", Some("/api/admin/users/{name}/groups/{group}")),
+    ],
     status: &[],
     copy_marker: None,
 };
@@ -31,14 +37,19 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/groups/{name}/members", get(list_members))
 }
 
-fn render(name: &str, group: &Group) -> GroupResponse {
-    GroupResponse { name: name.to_owned(), profile: fields_of(group) }
+fn render(view: &View, name: &str, group: &Group) -> GroupResponse {
+    GroupResponse {
+        name: name.to_owned(),
+        current_name: current_name(view, Namespace::Groups, name),
+        aliases: aliases(view, Namespace::Groups, name),
+        profile: fields_of(group),
+    }
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     let view = app.handle.view();
     let groups = view.all::<Group>(&page.query.after);
-    page.respond("groups", groups.map(|(name, group)| render(name, group)))
+    page.respond("groups", groups.map(|(name, group)| render(&view, name, group)))
 }
 
 /// The usernames of a group's members that sort after `after`.
@@ -52,16 +63,16 @@ async fn list_members(
     Named(name): Named,
     page: Page,
 ) -> Result<Response, ApiError> {
-    let view = app.handle.view();
+    let (name, view) = (group_key(&app, &name), app.handle.view());
     view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
     let members = members(&view, &name, &page.query.after);
     Ok(page.respond("members", members.filter_map(|user| users::render(&view, user))))
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
-    let view = app.handle.view();
+    let (name, view) = (group_key(&app, &name), app.handle.view());
     let group = view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
-    Ok(to_json(render(&name, group)).into_response())
+    Ok(to_json(render(&view, &name, group)).into_response())
 }
 
 async fn edit(
@@ -71,14 +82,18 @@ async fn edit(
     Params(wait): Params<Wait>,
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
-    let mut current = fields_of(json!({ "name": name }));
+    let name = group_key(&app, &name);
+    if let Some(Value::String(repeated)) = fields.get_mut("name") {
+        *repeated = group_key(&app, repeated);
+    }
+    let mut current = fields_of(render(&app.handle.view(), &name, &Group::default()));
     if fields.contains_key("members") {
         current.insert("members".into(), members(&app.handle.view(), &name, "").collect());
     }
     READ_ONLY.take(&mut fields, Some(&current))?;
     let question = EditGroup { name: name.clone(), fields: fields.into() };
     let (group, receipt) = change(&app, admin, question, &wait).await?;
-    Ok(with_receipt(render(&name, &group), &receipt))
+    Ok(with_receipt(render(&app.handle.view(), &name, &group), &receipt))
 }
 
 async fn delete(
@@ -87,6 +102,7 @@ async fn delete(
     Named(name): Named,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
+    let name = group_key(&app, &name);
     let ((), receipt) = change(&app, admin, DeleteGroup { name: name.clone() }, &wait).await?;
     Ok(receipt_alone(&receipt, &wait, rules_warning(&app.handle.view(), &name)))
 }

@@ -15,10 +15,11 @@ use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::name::new_login_name;
-use symbolon_core::state::{Profile, View};
+use symbolon_core::state::{Namespace, Profile, View};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
+use super::names::{aliases, current_name, group_key, group_keys};
 use super::page::Page;
 use super::read_only::ReadOnly;
 use super::{Admin, Helper, change, done, not_found, receipt_alone, with_receipt, with_warning};
@@ -30,8 +31,12 @@ use crate::http::middleware::routing::{Routes, delete, get, post, put};
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly {
-    fixed: &[("sub", None), ("disabled", Some("/api/admin/users/{name}/disabled"))],
-    status: &["has_password", "has_second_factor", "passkeys"],
+    fixed: &[
+        ("sub", None),
+        ("disabled", Some("/api/admin/users/{name}/disabled")),
+        ("current_username", Some("/api/admin/users/{name}/name")),
+    ],
+    status: &["has_password", "has_second_factor", "passkeys", "aliases", "current_groups"],
     copy_marker: Some("sub"),
 };
 
@@ -65,14 +70,19 @@ fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
 /// Everything that administrators see of a user.
 pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
     let user = view.user(name)?;
+    let groups: Vec<String> = view.groups_of(name).map(str::to_owned).collect();
+    let current_groups: Vec<String> = groups.iter().map(|group| view.group_name(group).to_owned()).collect();
     Some(UserResponse {
         username: name.to_owned(),
+        current_username: current_name(view, Namespace::Users, name),
+        aliases: aliases(view, Namespace::Users, name),
         sub: user.sub.to_string(),
         disabled: user.is_disabled,
         has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
         has_second_factor: view.has_second_factor(name),
         passkeys: view.passkeys(name).len(),
-        groups: view.groups_of(name).map(str::to_owned).collect(),
+        current_groups: Some(current_groups).filter(|current| *current != groups),
+        groups,
         profile: fields_of(user.profile),
     })
 }
@@ -103,7 +113,7 @@ async fn add(
 ) -> Result<Response, ApiError> {
     let missing = || ApiError::new(400, "invalid", "username: a username is required");
     let typed = body.username.clone().ok_or_else(missing)?;
-    let (groups, password) = (body.groups.clone().unwrap_or_default(), password_of(&body)?);
+    let (groups, password) = (group_keys(&app, &body.groups.clone().unwrap_or_default()), password_of(&body)?);
     let question = AddUser { name: typed.clone(), groups, password, profile: body.profile.into() };
     let (sub, receipt) = change(&app, admin, question, &wait).await?;
     let user = CreatedUser { username: new_login_name(&typed).unwrap_or(typed), sub: sub.to_string() };
@@ -118,8 +128,12 @@ async fn edit(
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
     let (id, wait) = (meant(&app, name.clone()), wait.or_soon());
-    if fields.get("username").is_some_and(|other| !other.is_null() && *other != name && *other != id) {
-        let right = "username: the username cannot be changed; to change group memberships, use \
+    let shown = app.handle.view().user_name(&id).to_owned();
+    if fields
+        .get("username")
+        .is_some_and(|other| !other.is_null() && [&name, &id, &shown].iter().all(|own| *other != **own))
+    {
+        let right = "username: to rename the user, append /name to this path; to change group memberships, use \
              /api/admin/users/{name}/groups/{group}";
         return Err(ApiError::new(400, "invalid", right));
     }
@@ -134,7 +148,8 @@ async fn edit(
         return Err(ApiError::new(400, "invalid", problem));
     }
     let edit = EditUser { name: id.clone(), password, profile: body.profile.into() };
-    let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups: body.groups }, &id, &wait).await?;
+    let groups = body.groups.map(|groups| group_keys(&app, &groups));
+    let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups }, &id, &wait).await?;
     Ok(match outdated {
         None => receipt_alone(&receipt, &wait, warning),
         Some(outdated) => {
@@ -274,7 +289,8 @@ async fn join(
     Named((user, group)): Named<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, SetMembership { user: meant(&app, user), group, belongs: true }, &wait).await
+    done(&app, admin, SetMembership { user: meant(&app, user), group: group_key(&app, &group), belongs: true }, &wait)
+        .await
 }
 
 async fn leave(
@@ -284,7 +300,7 @@ async fn leave(
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
     let user = meant(&app, user);
-    let question = SetMembership { user: user.clone(), group, belongs: false };
+    let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: false };
     take_away(&app, admin, question, &user, &wait.or_soon()).await
 }
 

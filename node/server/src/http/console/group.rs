@@ -34,6 +34,8 @@ pub(super) fn routes() -> Routes {
 struct GroupPage<'a> {
     frame: Frame,
     name: &'a str,
+    /// The original name, which apps receive.
+    key: &'a str,
     /// The address of this page.
     base: String,
     description: &'a str,
@@ -83,7 +85,7 @@ fn no_group(name: &str) -> Response {
 
 async fn show(console: Console, Named(name): Named, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let view = console.view();
-    Ok(render(&page(&console, &view, &name, &query.unwrap_or_default())?))
+    Ok(render(&page(&console, &view, view.group_key(&name), &query.unwrap_or_default())?))
 }
 
 fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Result<GroupPage<'a>, Response> {
@@ -99,7 +101,8 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
         group.claims.as_ref().map(|values| OwnClaims { group: None, values, types: group.claim_types.as_ref() });
     Ok(GroupPage {
         frame,
-        name,
+        name: view.group_name(name),
+        key: name,
         base,
         description: group.description.as_deref().unwrap_or_default(),
         is_protected: group.protected == Some(true),
@@ -195,7 +198,7 @@ fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<Que
     let base = site.at(&page_of_group(name));
     Ok(QuestionPage {
         frame: console.frame(Here::Groups, ""),
-        headline: text.delete(name),
+        headline: text.delete(console.view().group_name(name)),
         points: vec![text.delete_lead(), text.delete_people()],
         last: text.delete_end(),
         button: text.delete_now(),

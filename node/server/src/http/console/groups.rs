@@ -37,6 +37,7 @@ struct GroupsPage<'a> {
 }
 
 struct GroupRow<'a> {
+    /// The key.
     name: &'a str,
     description: &'a str,
     /// Whether the group's members administer the cluster.

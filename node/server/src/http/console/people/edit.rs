@@ -1,4 +1,4 @@
-//! The page that edits a person's profile. Their user name never changes.
+//! The page that edits a person's profile. Renaming has its own page.
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};

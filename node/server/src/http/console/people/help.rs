@@ -49,7 +49,7 @@ pub(super) async fn show(console: &Console, login_name: &str) -> Result<Response
         is_mailed: !is_in_directory(&view, login_name) && console.app.address_for_links(login_name).is_some(),
         locked_out: why::locked_out(console, &view, login_name).await,
         ways_in: ways_in(console, &view, login_name),
-        groups: view.groups_of(login_name).collect(),
+        groups: view.groups_of(login_name).map(|group| view.group_name(group)).collect(),
         obstacle,
         person,
         frame,

@@ -71,10 +71,15 @@ struct PersonRow<'a> {
 
 impl PeopleFilter {
     /// Parses the filter from the query string. Helpers may not see who is signed in.
-    fn read(query: &str, is_admin: bool) -> PeopleFilter {
+    fn read(view: &View, query: &str, is_admin: bool) -> PeopleFilter {
         let value = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
         let state = Some(value("state")).filter(|state| is_admin || state != SIGNED_IN).unwrap_or_default();
-        PeopleFilter { typed: value("q"), group: value("group"), state, after: value("after") }
+        PeopleFilter {
+            typed: value("q"),
+            group: view.group_key(&value("group")).to_owned(),
+            state,
+            after: value("after"),
+        }
     }
 
     fn is_everybody(&self) -> bool {
@@ -137,12 +142,16 @@ fn called_groups<'a>(console: &Console, view: &'a View, wanted: &PeopleFilter) -
     if typed.is_empty() || !wanted.group.is_empty() || !console.is_admin() {
         return Vec::new();
     }
-    let is_called = |group: &&str| {
+    let is_called = |group: &str| {
         let name = form(group);
         name.starts_with(&typed) || name.split_whitespace().any(|word| word.starts_with(&typed))
     };
-    let groups = view.ids(Group::COLLECTION, "").map(|group| &**group).filter(is_called);
-    groups.take(NAMED_GROUPS).map(|group| (group, format!("/ui/people?group={}", in_address(group)))).collect()
+    let groups =
+        view.ids(Group::COLLECTION, "").filter(|group| is_called(group) || is_called(view.group_name(group)));
+    groups
+        .take(NAMED_GROUPS)
+        .map(|group| (view.group_name(group), format!("/ui/people?group={}", in_address(group))))
+        .collect()
 }
 
 fn is_disabled(view: &View, name: &str) -> bool {
@@ -151,7 +160,8 @@ fn is_disabled(view: &View, name: &str) -> bool {
 
 pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let query = query.unwrap_or_default();
-    let (view, wanted) = (console.view(), PeopleFilter::read(&query, console.is_admin()));
+    let view = console.view();
+    let wanted = PeopleFilter::read(&view, &query, console.is_admin());
     let parts = |after: &str| console.app.searches.parts(&console.app, &view, &wanted.typed, &wanted.group, after);
     let found: Option<Vec<Arc<str>>> = match wanted.is_in(SIGNED_IN) {
         // People who were added to the index after it was built are at its end, so all ranges are needed.
@@ -165,7 +175,7 @@ pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Respons
     let (is_looking, found) = (found.is_none(), found.unwrap_or_default());
     let next = found.get(PAGE).map(|_| wanted.page_after(&found[PAGE - 1]));
     let people = found.iter().take(PAGE).map(|login_name| line(&console, &view, login_name)).collect();
-    let groups = view.all::<Group>("").map(|(name, _)| &**name).take(PROPOSED_GROUPS).collect();
+    let groups = view.all::<Group>("").map(|(name, _)| view.group_name(name)).take(PROPOSED_GROUPS).collect();
     let frame = console.frame(Here::People, &query);
     let called_groups = called_groups(&console, &view, &wanted);
     let in_directory = why::can_ask_directory(&console, &view, &wanted.typed).then(|| why::page_of(&wanted.typed));
@@ -173,7 +183,7 @@ pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Respons
 }
 
 fn line<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> PersonRow<'a> {
-    let mut groups: Vec<&str> = view.groups_of(login_name).collect();
+    let mut groups: Vec<&str> = view.groups_of(login_name).map(|group| view.group_name(group)).collect();
     let more_groups = groups.len().saturating_sub(NAMED_GROUPS);
     groups.truncate(NAMED_GROUPS);
     PersonRow {

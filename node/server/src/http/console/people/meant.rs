@@ -1,7 +1,7 @@
 //! Resolves the name that an administrator typed to add a person: a user name or a display name.
 
-use symbolon_core::state::View;
 use symbolon_core::state::name::form;
+use symbolon_core::state::{User, View};
 
 use super::super::Console;
 
@@ -35,8 +35,12 @@ pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &st
     };
     let some = |users: &mut dyn Iterator<Item = &str>| users.take(OFFERED).map(str::to_owned).collect::<Vec<_>>();
     let mut found = some(&mut called().filter(is_called_just_so));
-    // People from a provider not trusted with addresses chose their own names, so an administrator must check them.
-    let is_vouched = |user: &String| view.user(user).is_some_and(|user| user.profile.email_verified != Some(false));
+    // An administrator must check a name that its user chose, here or at a provider not trusted with addresses.
+    let is_vouched = |user: &String| {
+        view.user(user).is_some_and(|User { profile, .. }| {
+            profile.email_verified != Some(false) && (profile.name.is_none() || profile.chosen_name != profile.name)
+        })
+    };
     if found.len() == 1 && is_vouched(&found[0]) {
         return UserMatch::One(found.remove(0));
     }

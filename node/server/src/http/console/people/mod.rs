@@ -81,7 +81,7 @@ pub(super) fn in_address(text: &str) -> String {
 }
 
 pub(super) fn called<'a>(view: &'a View, name: &'a str) -> &'a str {
-    view.user(name).and_then(|user| user.profile.name.as_deref()).unwrap_or(name)
+    view.user(name).and_then(|user| user.profile.name.as_deref()).unwrap_or_else(|| view.user_name(name))
 }
 
 fn nobody(name: &str) -> Response {

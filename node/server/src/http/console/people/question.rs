@@ -67,7 +67,7 @@ impl Act {
             }
             Act::Enable => (text.enable(name), vec![text.enable_lead()], text.undone(), text.enable_now()),
             Act::Delete => {
-                let points = vec![text.out(), text.delete_lead(), text.delete_name(user)];
+                let points = vec![text.out(), text.delete_lead(), text.delete_name(view.user_name(user))];
                 (text.delete(name), points, text.final_end(), text.delete_now())
             }
             Act::EndSessions => (text.sessions(name), vec![text.out()], text.sessions_end(), text.sessions_now()),

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::{EditUser, EndListedSession, SetMembership};
 use symbolon_core::ask::Actor;
 use symbolon_core::oauth::TakeBack;
-use symbolon_core::state::{Group, Member, Profile, User, View};
+use symbolon_core::state::{Group, Member, Namespace, Profile, User, View};
 
 use super::super::Console;
 use super::super::apps::UsableApps;
@@ -60,6 +60,7 @@ pub(super) async fn show(
     Named(name): Named,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Response> {
+    let name = console.view().find_by_alias(Namespace::Users, &name).map(str::to_owned).unwrap_or(name);
     if !console.is_admin() {
         return help::show(&console, &name).await;
     }
@@ -93,7 +94,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         usable: UsableApps::of(view, login_name),
         all_apps: why::apps(view),
         apps: apps(text, view, login_name, console.app.now()),
-        other_groups: others.take(PROPOSED_GROUPS).collect(),
+        other_groups: others.take(PROPOSED_GROUPS).map(|group| view.group_name(group)).collect(),
         groups,
         claims: ClaimList::of(view.own_claims(login_name)),
         problem: String::new(),
@@ -124,8 +125,11 @@ pub(super) async fn end_one(console: Console, Named(name): Named, request: Reque
     }
 }
 
-/// The group whose name matches the input when case is ignored, if there is exactly one.
+/// The group that has the input as an alias, or whose name matches it when case is ignored, if there is exactly one.
 fn called_so(view: &View, typed: &str) -> Option<String> {
+    if view.group_key(typed) != typed {
+        return Some(view.group_key(typed).to_owned());
+    }
     let is_meant = |name: &&str| name.to_lowercase() == typed.to_lowercase();
     let mut all = view.all::<Group>("").map(|(name, _)| &**name).filter(is_meant);
     all.next().filter(|only| *only == typed || all.next().is_none()).map(str::to_owned)

@@ -72,7 +72,7 @@ impl<'a> AccessVerdict<'a> {
         let (text, at) = (&console.app.text, |page: &str| console.app.site().at(&format!("{}/{page}", below(name))));
         let mut remedies = Vec::new();
         if let Some(address) = unverified_address(view, name) {
-            self.reasons.push(text.why.unverified_address(address, name));
+            self.reasons.push(text.why.unverified_address(address, view.user_name(name)));
             remedies.push(AccessRemedy::page(text.why.verify_address(), at("edit")));
         }
         if lacks_second_factor(view, name) {
@@ -337,11 +337,11 @@ fn explain<'a>(
         DenialReason::InNoGroup(groups) if groups.is_empty() => (text.for_nobody(), vec![change_app()]),
         DenialReason::InNoGroup(groups) => {
             let join = |group: &String| AccessRemedy {
-                label: text.add_to(group),
+                label: text.add_to(view.group_name(group)),
                 address: site.at(&format!("{}/groups", below(name))),
                 field: Some(("join", group.clone())),
             };
-            let all: Vec<&str> = groups.iter().map(String::as_str).collect();
+            let all: Vec<&str> = groups.iter().map(|group| view.group_name(group)).collect();
             // A person without an account gets their first groups from the directory, so none are proposed.
             let proposed = if view.user(name).is_some() { PROPOSED_GROUPS } else { 0 };
             let mends = groups.iter().take(proposed).map(join).chain([change_app()]).collect();

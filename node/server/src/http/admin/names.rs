@@ -1,0 +1,75 @@
+//! Renames users and groups, and describes their names in responses.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::Response;
+use symbolon_api::names::{NameConflict, NewName};
+use symbolon_core::admin::{RenameGroup, RenameUser};
+use symbolon_core::state::{Namespace, View};
+
+use super::users::meant;
+use super::{Admin, done};
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, put};
+use crate::http::{ApiError, App};
+
+/// The most conflicts that the status lists.
+const MAX_CONFLICTS: usize = 100;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/users/{name}/name", put(rename_user))
+        .route("/api/admin/groups/{name}/name", put(rename_group))
+}
+
+async fn rename_user(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(user): Named,
+    Params(wait): Params<Wait>,
+    Json(NewName { name }): Json<NewName>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, RenameUser { user: meant(&app, user), name }, &wait.or_soon()).await
+}
+
+async fn rename_group(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(group): Named,
+    Params(wait): Params<Wait>,
+    Json(NewName { name }): Json<NewName>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, RenameGroup { group: group_key(&app, &group), name }, &wait.or_soon()).await
+}
+
+/// The key of the group that a request names.
+pub(super) fn group_key(app: &App, typed: &str) -> String {
+    app.handle.view().group_key(typed).to_owned()
+}
+
+/// The keys of the groups that a request lists.
+pub(super) fn group_keys(app: &App, typed: &BTreeSet<String>) -> BTreeSet<String> {
+    typed.iter().map(|group| group_key(app, group)).collect()
+}
+
+/// The current name, if it differs from the key.
+pub(super) fn current_name(view: &View, namespace: Namespace, key: &str) -> Option<String> {
+    Some(view.current_name(namespace, key)).filter(|name| *name != key).map(str::to_owned)
+}
+
+/// All reserved names other than the key.
+pub(super) fn aliases(view: &View, namespace: Namespace, key: &str) -> Vec<String> {
+    let names = view.aliases_of(namespace, key).into_iter().map(|alias| &alias.name);
+    names.filter(|name| *name != key).cloned().collect()
+}
+
+pub(super) fn conflicts(view: &View) -> Vec<NameConflict> {
+    let describe = |(namespace, owner, name): (Namespace, &str, &str)| NameConflict {
+        kind: namespace.noun().to_owned(),
+        owner: owner.to_owned(),
+        name: name.to_owned(),
+    };
+    view.name_conflicts().take(MAX_CONFLICTS).map(describe).collect()
+}

@@ -1,0 +1,93 @@
+//! The pages that rename a user or a group.
+
+use askama::Template;
+use axum::extract::Request;
+use axum::response::{IntoResponse, Response};
+use symbolon_core::admin::{RenameGroup, RenameUser};
+use symbolon_core::ask::Refusal;
+use symbolon_core::state::{Group, Namespace};
+
+use super::Console;
+use super::frame::{Frame, Here};
+use super::people::{in_address, page_of};
+use crate::http::ApiError;
+use crate::http::login::people::{again, render};
+use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::routing::{Routes, get};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/people/{name}/rename", get(ask_for_user).post(rename_user))
+        .route("/ui/groups/{name}/rename", get(ask_for_group).post(rename_group))
+}
+
+#[derive(Template)]
+#[template(path = "console/rename.html")]
+struct RenamePage<'a> {
+    frame: Frame,
+    /// The original name, which apps receive.
+    key: &'a str,
+    current: String,
+    /// The page of the user or the group, without a trailing slash.
+    base: String,
+    back: String,
+    typed: String,
+    problem: String,
+}
+
+/// The page of the user or the group.
+fn home(namespace: Namespace, key: &str) -> String {
+    match namespace {
+        Namespace::Users => page_of(key),
+        Namespace::Groups => format!("/ui/groups/{}", in_address(key)),
+    }
+}
+
+fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {
+    let view = console.view();
+    let (exists, here) = match namespace {
+        Namespace::Users => (view.user(key).is_some(), Here::People),
+        Namespace::Groups => (view.get::<Group>(key).is_some(), Here::Groups),
+    };
+    if !exists {
+        return Err(ApiError::from(Refusal::not_found(namespace.noun(), key)).into_response());
+    }
+    let (frame, current) = (console.frame(here, ""), view.current_name(namespace, key).to_owned());
+    let back = frame.at(&home(namespace, key));
+    let base = back.trim_end_matches('/').to_owned();
+    Ok(RenamePage { frame, key, typed: current.clone(), current, base, back, problem: String::new() })
+}
+
+async fn ask_for_user(console: Console, Named(key): Named) -> Result<Response, Response> {
+    Ok(render(&page(&console, Namespace::Users, &key)?))
+}
+
+async fn ask_for_group(console: Console, Named(key): Named) -> Result<Response, Response> {
+    Ok(render(&page(&console, Namespace::Groups, &key)?))
+}
+
+async fn rename_user(console: Console, Named(key): Named, request: Request) -> Result<Response, Response> {
+    rename(&console, Namespace::Users, &key, request).await
+}
+
+async fn rename_group(console: Console, Named(key): Named, request: Request) -> Result<Response, Response> {
+    rename(&console, Namespace::Groups, &key, request).await
+}
+
+async fn rename(console: &Console, namespace: Namespace, key: &str, request: Request) -> Result<Response, Response> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let typed = form.get("name").unwrap_or_default().trim().to_owned();
+    let (owner, name, wait) = (key.to_owned(), typed.clone(), Wait::chosen(form.get("wait")));
+    let renamed = match namespace {
+        Namespace::Users => console.change(RenameUser { user: owner, name }, &wait).await,
+        Namespace::Groups => console.change(RenameGroup { group: owner, name }, &wait).await,
+    };
+    match renamed {
+        Ok(((), receipt)) => Ok(console.done(&home(namespace, key), "saved", &receipt)),
+        Err(error) => {
+            let without_field = ["name: ", "nodes: "].iter().find_map(|field| error.message.strip_prefix(field));
+            let problem = without_field.unwrap_or(&error.message).to_owned();
+            Ok(again(&RenamePage { typed, problem, ..page(console, namespace, key)? }))
+        }
+    }
+}

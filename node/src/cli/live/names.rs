@@ -1,0 +1,90 @@
+//! What `symbolon user` and `symbolon group` share about renames. Responses name users and groups by their original
+//! names, and add the current ones in further fields.
+
+use serde_json::{Value, json};
+use symbolon_api::names::{NameConflict, NewName};
+
+use super::reach::{RemoteNode, segment};
+use super::show::{TableColumn, printable};
+use super::{WaitArgs, change};
+use crate::cli::Failure;
+
+/// The fields with original names, each with the field that has the current ones after a rename.
+const CURRENT: [(&str, &str); 3] =
+    [("username", "current_username"), ("groups", "current_groups"), ("name", "current_name")];
+/// The fields whose values are lists of groups.
+const GROUP_LISTS: [&str; 3] = ["groups", "for", "token_groups"];
+
+/// Renames the user or the group at `path`, which the message calls `what`.
+pub(super) async fn rename(
+    node: &RemoteNode,
+    path: &str,
+    what: &str,
+    name: String,
+    wait: &WaitArgs,
+) -> Result<(), Failure> {
+    let done = format!("renamed {what} to {name}");
+    change(node, ("PUT", &format!("{path}/name")), Some(&json!(NewName { name })), wait, &done).await.map(drop)
+}
+
+/// Prints users or groups. A table shows their current names.
+pub(super) fn show_list<T>(
+    node: &RemoteNode,
+    mut entries: Vec<(T, Value)>,
+    columns: &[TableColumn],
+) -> Result<(), Failure> {
+    for (_, entry) in entries.iter_mut().filter(|_| !node.json) {
+        for (original, current) in CURRENT {
+            if let Some(current) = entry.get(current).cloned() {
+                entry[original] = current;
+            }
+        }
+    }
+    super::show_list(node, entries, columns)
+}
+
+/// The original name of a group. An unknown name is returned unchanged.
+async fn group_key(node: &RemoteNode, typed: &str) -> Result<String, Failure> {
+    let answer = node.answer(("GET", &format!("/api/admin/groups/{}", segment(typed))), None).await?;
+    Ok(answer.body["name"].as_str().filter(|_| answer.status == 200).unwrap_or(typed).to_owned())
+}
+
+/// The original names of these groups. Those in `known` need no request.
+pub(super) async fn group_keys(
+    node: &RemoteNode,
+    typed: &[String],
+    known: &[String],
+) -> Result<Vec<String>, Failure> {
+    let mut keys = Vec::new();
+    for group in typed {
+        keys.push(if known.contains(group) { group.clone() } else { group_key(node, group).await? });
+    }
+    Ok(keys)
+}
+
+/// If a field lists groups, replaces the values by original names, so that `for-=NAME` finds a renamed group.
+pub(super) async fn resolve_groups(
+    node: &RemoteNode,
+    field: &str,
+    values: &mut [Value],
+    stored: &Value,
+) -> Result<(), Failure> {
+    let is_stored = |value: &Value| stored.as_array().is_some_and(|stored| stored.contains(value));
+    for value in values.iter_mut() {
+        if let Some(typed) = value.as_str().filter(|_| GROUP_LISTS.contains(&field) && !is_stored(value)) {
+            *value = group_key(node, typed).await?.into();
+        }
+    }
+    Ok(())
+}
+
+/// Prints a warning for each name that is in conflict, with the command that releases it.
+pub(super) fn warn_of_conflicts(conflicts: &[NameConflict]) {
+    for NameConflict { kind, owner, name } in conflicts {
+        let (kind, owner, name) = (printable(kind), printable(owner), printable(name));
+        eprintln!(
+            "symbolon: warning: {kind} {owner} was renamed to {name}, but another {kind} also has that name; to \
+             release it, run: symbolon {kind} rename {owner} NEW_NAME"
+        );
+    }
+}
