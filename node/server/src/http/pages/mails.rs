@@ -37,6 +37,10 @@ pub(in crate::http) enum About<'a> {
     Reset(WayIn<'a>),
     /// The person said that they forgot their password.
     Forgotten(WayIn<'a>),
+    /// A link that confirms the recipient's address.
+    ConfirmEmail(WayIn<'a>),
+    /// A notice to the former address that the account now has this one.
+    EmailChanged(&'a str),
     /// A test of the mail server.
     Test,
 }
@@ -134,8 +138,11 @@ impl App {
         let zone = zoneinfo.as_deref().and_then(Zone::named).unwrap_or(zone);
         let locale = locale.unwrap_or_default().replace('_', "-");
         let site = Site::new(self, self.branding.languages.choose(&locale, accepted));
-        let name = name.map(|name| short(&name)).filter(|name| !name.is_empty()).unwrap_or_else(|| short(&user));
-        let said = self.say(&site, &name, &short(&user), &zone, about);
+        let user = short(view.user_name(&user));
+        let name = name.map(|name| short(&name)).filter(|name| !name.is_empty()).unwrap_or_else(|| user.clone());
+        // Users choose both their display name and the recipient of a confirmation link, who may be a stranger.
+        let name = if matches!(about, About::ConfirmEmail(_)) { "" } else { &name };
+        let said = self.say(&site, name, &user, &zone, about);
         let text = said.plain(&view.config.issuer);
         let (subject, html) = (said.subject.plain(), said.render().expect("a string takes all text"));
         let (place, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
@@ -161,11 +168,24 @@ impl App {
                 Some(way),
                 vec![until(way), text.not_you()],
             ),
+            About::ConfirmEmail(way) => (
+                text.confirm(place),
+                text.confirm_lead(user, place),
+                Some(way),
+                vec![text.confirm_until(moment_in(&site.text, zone, way.until)), text.unexpected()],
+            ),
+            About::EmailChanged(address) => {
+                (text.changed(place), text.changed_lead(user, place, *address), None, vec![text.changed_by_other()])
+            }
             About::Test => (text.test(place), text.test_lead(place), None, Vec::new()),
         };
         let colour = self.branding.accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
         let greeting = if name.is_empty() { text.greeting_to_anybody() } else { text.greeting(name) };
-        let button = way.map(|way| (text.choose_password(), way.link));
+        let label = match about {
+            About::ConfirmEmail(_) => site.text.confirm_email.button(),
+            _ => text.choose_password(),
+        };
+        let button = way.map(|way| (label, way.link));
         MailContent { site, colour, subject, greeting, lead, button, notes }
     }
 }

@@ -1,0 +1,207 @@
+//! The profile section of the account page, where users edit their display name and change their email address, and
+//! the page on which a link confirms a new address.
+
+use std::net::SocketAddr;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, Request};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_core::ask::{Actor, Question};
+use symbolon_core::login::{
+    CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
+    RequestEmailChange, SetDisplayName,
+};
+use symbolon_core::state::{ProfileSource, View};
+use zeroize::Zeroizing;
+
+use super::form::AccountForm;
+use super::{Instead, Person, shown_moment};
+use crate::http::ApiError;
+use crate::http::login::people::{go, not_now, render, tell};
+use crate::http::login::session::SameOrigin;
+use crate::http::middleware::read::{self, Named, soon};
+use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::pages::mails::{About, Recipient};
+use crate::http::pages::{Pages, Site};
+use crate::i18n::{Texts, Words};
+use crate::mail::masked;
+use crate::mail::message::is_address;
+
+/// The most confirmation links that one user can request in a burst.
+pub(in crate::http) const CONFIRMATIONS_BURST: u64 = 5;
+/// The time until one more link is allowed. It is multiplied by the number of nodes, since each counts separately.
+const CONFIRMATION_REFILL_MS: u64 = 20 * 60 * 1000;
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/ui/account/name", post(set_name))
+        .route("/ui/account/email", post(request_change))
+        .route("/ui/account/email/cancel", post(cancel_change))
+        .route("/ui/confirm-email/{link}", get(show_link))
+        .route("/ui/confirm-email", post(confirm))
+}
+
+/// The values of `templates/account/profile.html`.
+pub(super) struct ProfileSection<'a> {
+    pub(super) display_name: String,
+    pub(super) is_verified: bool,
+    /// Explains which source manages the profile, if the user cannot edit it.
+    pub(super) managed: Option<Words<'a>>,
+    pub(super) has_mail: bool,
+    /// Describes the address that awaits confirmation.
+    pub(super) pending: Option<Words<'a>>,
+}
+
+impl<'a> ProfileSection<'a> {
+    pub(super) fn of(app: &'a Pages, view: &View, user: &str) -> ProfileSection<'a> {
+        let (text, profile) = (&app.text.own_profile, view.user(user).map(|user| user.profile));
+        let pending = view.pending_email(user, app.now());
+        ProfileSection {
+            display_name: profile.and_then(|profile| profile.name.clone()).unwrap_or_default(),
+            is_verified: profile.is_some_and(|profile| profile.verified_address().is_some()),
+            managed: view.profile_source(user).map(|source| match source {
+                ProfileSource::Directory => text.in_directory(),
+                ProfileSource::Provider(provider) => text.at_provider(provider.label()),
+            }),
+            has_mail: app.mailer.is_there(),
+            pending: pending.map(|change| text.pending(&change.address, shown_moment(&app.text, change.expires))),
+        }
+    }
+}
+
+#[derive(Template)]
+#[template(path = "confirm-email.html")]
+struct ConfirmPage<'a> {
+    site: Site,
+    link: &'a str,
+    change: &'a EmailLink,
+}
+
+#[derive(Template)]
+#[template(path = "email-confirmed.html")]
+struct ConfirmedPage<'a> {
+    site: Site,
+    change: &'a EmailLink,
+}
+
+/// The confirmation for the parameter `done` of the account page.
+pub(super) fn done<'a>(text: &'a Texts, what: &str) -> Option<Words<'a>> {
+    match what {
+        "name" => Some(text.own_profile.name_saved()),
+        "email-sent" => Some(text.own_profile.sent()),
+        "email-cancelled" => Some(text.own_profile.cancelled()),
+        _ => None,
+    }
+}
+
+impl Person {
+    fn show_done(&self, done: &str) -> Response {
+        go(&format!("{}/ui/account?done={done}", self.app.site().root))
+    }
+
+    /// Shows the account page with a problem, and with this form open.
+    fn reopen(&self, status: StatusCode, form: &str, problem: Words<'_>) -> Response {
+        (status, self.page(&format!("open={form}"), Some(problem))).into_response()
+    }
+
+    fn refuse_field(&self, form: &str, error: &ApiError) -> Response {
+        let Some(reason) = error.message.strip_prefix(&format!("{form}: ")) else { return self.refuse(error) };
+        let text = &self.app.text;
+        self.reopen(StatusCode::BAD_REQUEST, form, text.account.refused(&*text.say(reason)))
+    }
+}
+
+async fn set_name(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+    let name = form.get("name").unwrap_or_default().to_owned();
+    let saved = person.apply(SetDisplayName { session: person.session.clone(), name }).await;
+    saved.map(|()| person.show_done("name")).map_err(|error| person.refuse_field("name", &error))
+}
+
+async fn request_change(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
+    let (app, user, text) = (&person.app, &person.session.user, &person.app.text.own_profile);
+    let address = form.get("email").unwrap_or_default().trim().to_owned();
+    // Without a fresh sign-in, the core refuses the request whatever else is wrong with it.
+    if person.session.may_change(&app.handle.view(), app.now()) {
+        if !app.mailer.is_there() {
+            return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.no_mail()));
+        }
+        if !is_address(&address) {
+            return Err(person.reopen(StatusCode::BAD_REQUEST, "email", text.wrong_address()));
+        }
+    }
+    let refill_ms = CONFIRMATION_REFILL_MS * app.nodes();
+    if !app.email_confirmations.allows(user.clone(), refill_ms, app.clock.now().tick) {
+        let why = "too many email confirmation links were requested for this user";
+        app.note_refusal(&Actor::User(user.clone()), RequestEmailChange::NAME, user.clone(), why);
+        return Err(person.reopen(StatusCode::TOO_MANY_REQUESTS, "email", text.too_many()));
+    }
+    let requested = person.apply(RequestEmailChange { session: person.session.clone(), address }).await;
+    let EmailConfirmation { address, link } = requested.map_err(|error| {
+        app.email_confirmations.give_back(user, refill_ms);
+        person.refuse_field("email", &error)
+    })?;
+    let recipient = Recipient { user: user.clone(), email: address };
+    let mail = app.compose(recipient, &app.accepted, &About::ConfirmEmail((&link).into()));
+    if app.mailer.submit(mail).await.is_err() {
+        // The page must not show an address as pending whose link will never arrive.
+        drop(person.apply(CancelEmailChange { session: person.session.clone() }).await);
+        return Err(person.reopen(StatusCode::BAD_GATEWAY, "email", text.not_sent()));
+    }
+    Ok(person.show_done("email-sent"))
+}
+
+async fn cancel_change(AccountForm(person, _): AccountForm) -> Result<Response, Instead> {
+    let cancelled = person.apply(CancelEmailChange { session: person.session.clone() }).await;
+    cancelled.map(|()| person.show_done("email-cancelled")).map_err(|error| person.refuse(&error))
+}
+
+fn refuse_link(app: &Pages, fault: EmailLinkFault) -> Response {
+    let (site, text) = (app.site(), &app.text.confirm_email);
+    let account = site.at("/ui/account");
+    match fault {
+        EmailLinkFault::Invalid => tell(site, StatusCode::GONE, (text.invalid(), text.invalid_lead(account))),
+        EmailLinkFault::Taken => tell(site, StatusCode::CONFLICT, (text.taken(), text.taken_lead(account))),
+        EmailLinkFault::NotReady => not_now(app, &fault.to_string()),
+    }
+}
+
+async fn read_link(app: &Pages, actor: Actor, link: &str) -> Result<EmailLink, Instead> {
+    let answer = app.ask(actor, ReadEmailLink { link: link.to_owned().into() }, None).await;
+    let (read, _) = answer.map_err(|unavailable| not_now(app, &unavailable.to_string()))?;
+    read.map_err(|fault| refuse_link(app, fault))
+}
+
+/// Only shows the change, because mail scanners open links.
+async fn show_link(
+    app: Pages,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    Named(link): Named,
+) -> Result<Response, Instead> {
+    let change = read_link(&app, Actor::Anonymous(peer.ip().to_string()), &link).await?;
+    Ok(render(&ConfirmPage { site: app.site(), link: &link, change: &change }))
+}
+
+async fn confirm(
+    app: Pages,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    _: SameOrigin,
+    request: Request,
+) -> Result<Response, Instead> {
+    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+    let link = Zeroizing::new(form.get("link").unwrap_or_default().to_owned());
+    let actor = Actor::Anonymous(peer.ip().to_string());
+    let user = read_link(&app, actor.clone(), &link).await?.user;
+    let answer = app.ask(actor.clone(), ConfirmEmailChange { link, user: user.clone() }, Some(soon())).await;
+    let (confirmed, _) = answer.map_err(|unavailable| not_now(&app, &unavailable.to_string()))?;
+    let change = confirmed.map_err(|fault| {
+        app.note_refusal(&actor, ConfirmEmailChange::NAME, user.clone(), &fault.to_string());
+        refuse_link(&app, fault)
+    })?;
+    if let Some(email) = change.replaced.clone().filter(|email| app.mailer.is_there() && is_address(email)) {
+        // An unverified address may belong to a stranger.
+        let address = if change.was_verified { change.address.clone() } else { masked(&change.address) };
+        app.mailer.post(app.compose(Recipient { user, email }, &app.accepted, &About::EmailChanged(&address)));
+    }
+    Ok(render(&ConfirmedPage { site: app.site(), change: &change }))
+}
