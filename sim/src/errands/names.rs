@@ -1,0 +1,129 @@
+//! Errands that rename users and groups. The ledger keeps expecting the original names in every claim, so all later
+//! errands check that a rename reaches no app by itself.
+
+use symbolon_core::admin::{AddUser, DeleteUser, EditClient, EditGroup, RenameGroup, RenameUser, SetMembership};
+use symbolon_core::ask::Refusal;
+use symbolon_core::oauth::IssueToken;
+
+use super::accounts::{new_password, new_user};
+use super::apps::GROUPS;
+use super::authorization::{parameters, returned};
+use super::codes::VERIFIER;
+use super::keys::claims_of;
+use super::request::Request;
+use super::sessions::SignedIn;
+use super::*;
+use crate::worlds::ADMINS;
+
+fn rename(user: &str, name: &str) -> RenameUser {
+    RenameUser { user: user.to_owned(), name: name.to_owned() }
+}
+
+impl Caller {
+    fn fresh_name(&self) -> String {
+        format!("name-{}", self.probe().unique())
+    }
+
+    /// False while a member runs an older version.
+    fn can_rename(&self) -> bool {
+        let answer = self.probe().ask(rename(&self.name(), &self.fresh_name()));
+        !matches!(answer, Err(Refusal::Invalid(invalid)) if invalid.field == "nodes")
+    }
+
+    pub async fn rename(&mut self) -> Result<()> {
+        if !self.can_rename() {
+            return Ok(());
+        }
+        self.turn_to(App::Wiki).await?;
+        let (who, name, group) = (self.who, self.fresh_name(), self.fresh_name());
+        self.account().groups.insert(GROUPS[0]);
+        self.ask(SetMembership { user: self.name(), group: GROUPS[0].into(), belongs: true }).await?;
+        let browser = self.sign_in().await?;
+        self.ask(rename(&self.name(), &name)).await?;
+        self.ask(RenameGroup { group: GROUPS[0].into(), name: group.clone() }).await?;
+        self.hold_alias(name.clone())?;
+
+        let probe = self.probe();
+        ensure!(probe.ask(new_user(&name, "", json!({}))).is_err(), "a new user can take {who}'s new name");
+        let namesake = EditGroup { name: group.clone(), fields: json!({}) };
+        ensure!(probe.ask(namesake).is_err(), "a new group can take the new name of another group");
+        let usurper = RenameGroup { group: GROUPS[0].into(), name: ADMINS.into() };
+        ensure!(probe.ask(usurper).is_err(), "a group can take the name of the administrators' group");
+
+        let Some(browser) = browser.filter(|_| self.may_use(App::Wiki)) else { return Ok(()) };
+        self.expect_names(&browser, &self.name(), GROUPS[0]).context("an app that was not switched")?;
+        let switch =
+            |is_on: bool| EditClient { id: App::Wiki.to_string(), profile: json!({ "current_names": is_on }) };
+        self.ask(switch(true)).await?;
+        self.expect_names(&browser, &name, &group).context("an app that was switched to current names")?;
+        self.ask(switch(false)).await.map(drop)
+    }
+
+    /// Records a new name in the ledger. It signs the user in until they are deleted.
+    fn hold_alias(&mut self, name: String) -> Result<()> {
+        let who = self.who;
+        let credential = Credential::new(format!("{who}'s new name"), move |probe, ledger| {
+            Ok(ledger.people.get(&who).is_some_and(|account| probe.log_in(&name, &account.password).is_some()))
+        });
+        self.hold(credential.ends_with([Tie::Account(who)]).needs(Gate::Enabled(who))).map(drop)
+    }
+
+    /// Checks the names that [`App::Wiki`] would receive for this session.
+    fn expect_names(&self, browser: &SignedIn, user: &str, group: &str) -> Result<()> {
+        let (probe, back) = (self.probe(), App::Wiki.address("back"));
+        let answer = probe.visit(&parameters(App::Wiki, &back, "openid profile groups").query(), browser);
+        let code = returned(&answer, "code").context("a renamed user's session gets no code")?;
+        let request = Request::grant(&probe, &self.ledger, App::Wiki, "authorization_code");
+        let request = request.with("code", code).with("code_verifier", VERIFIER).with("redirect_uri", back);
+        let claims = claims_of(&probe.ask(IssueToken(request.sent(&probe)))?.sign().access_token);
+        let (received, due) = (json!([claims["preferred_username"], claims["groups"]]), json!([user, [group]]));
+        ensure!(received == due, "it received the names {received}, expected {due}");
+        Ok(())
+    }
+
+    /// A peer renames a user while this node gives the name away, or deletes the user.
+    pub async fn rename_conflict(&mut self) -> Result<()> {
+        if !self.replica.has_peer() || !self.can_rename() {
+            return Ok(());
+        }
+        let [first, second, contested, key, inherited] = std::array::from_fn(|_| self.fresh_name());
+        // Each user's password is their original name.
+        for user in [&first, &second] {
+            self.ask(new_user(user, user, json!({}))).await?;
+        }
+        let signs_in = |name: &str, user: &str| self.probe().log_in(name, user).is_some();
+
+        self.rename_at_peer(&first, &contested).await;
+        self.ask(rename(&second, &contested)).await?;
+        self.replica.await_agreement().await;
+        let is_found = signs_in(&contested, &first) || signs_in(&contested, &second);
+        ensure!(!is_found, "a name that two users got concurrently signs one of them in");
+        self.ask(rename(&first, &first)).await?;
+        ensure!(signs_in(&contested, &second), "a contested name finds no one after its other owner released it");
+
+        self.rename_at_peer(&first, &key).await;
+        // Hashing a password would give the rename time to arrive.
+        self.ask(AddUser { password: None, ..new_user(&key, "", json!({})) }).await?;
+        self.replica.await_agreement().await;
+        self.ask(new_password(key.clone(), &key)).await?;
+        ensure!(signs_in(&key, &key) && !signs_in(&key, &first), "a new name beats another user's original name");
+
+        self.rename_at_peer(&second, &inherited).await;
+        self.ask(DeleteUser { name: second.clone() }).await?;
+        self.replica.await_agreement().await;
+        self.ask(new_user(&second, &second, json!({}))).await?;
+        let is_inherited = signs_in(&inherited, &second) || signs_in(&contested, &second);
+        ensure!(!is_inherited, "a user inherited the new name of a deleted user");
+
+        for name in [first, second, key] {
+            self.ask(DeleteUser { name }).await?;
+        }
+        Ok(())
+    }
+
+    /// Renames a user on another node, concurrently with the next request to this one.
+    async fn rename_at_peer(&self, user: &str, name: &str) {
+        self.replica.await_agreement().await;
+        self.replica.pose_at_peer(rename(user, name));
+    }
+}
