@@ -2,6 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
+use super::rename::stored_group;
 use super::{must_repeat_denials, patched};
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
@@ -72,7 +73,7 @@ pub(super) fn change_rule(state: &View, client: &str, said: &Json) -> Result<Opt
             return Err(Refusal::invalid("for", right));
         }
     };
-    let rule = former.followed_by(patched("app", &former, said)?);
+    let rule = former.followed_by(patched_rule(state, &former, said)?);
     match known.as_slice() {
         [] if rule.is_open() => Ok(None),
         [Some(one)] if **one == rule => Ok(None),
@@ -84,6 +85,13 @@ pub(super) fn change_rule(state: &View, client: &str, said: &Json) -> Result<Opt
     }
 }
 
+/// A rule after a request's changes. It names groups by their keys.
+fn patched_rule(state: &View, former: &AppRule, said: &Json) -> Result<AppRule, Refusal> {
+    let rule = patched("app", former, said)?;
+    let key = |typed: &String| stored_group(state, typed, former.groups.iter().flatten());
+    Ok(AppRule { groups: rule.groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..rule })
+}
+
 /// What a request changes of an app's rule, for the audit trail: `for` and `second_factor` if they differ, each with its new value, and
 /// `was_out_of_use` if nobody could use the app before.
 pub(super) fn told(before: &View, client: &str, said: &Json) -> Details {
@@ -92,7 +100,7 @@ pub(super) fn told(before: &View, client: &str, said: &Json) -> Details {
         _ => AppRule::default(),
     };
     let mut told = Details::new();
-    let Ok(rule) = patched("app", &former, said) else { return told };
+    let Ok(rule) = patched_rule(before, &former, said) else { return told };
     if rule.groups != former.groups {
         told.insert("for".into(), json!(rule.groups));
         if former.groups.is_some_and(|groups| groups.is_empty()) {

@@ -9,6 +9,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::key_set::with_key_set;
+use super::rename::{check_supported, stored_group};
 use super::{access, patched};
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::crypto::JwsAlgorithm;
@@ -137,6 +138,15 @@ fn with_small_hosts(mut client: Client, known: &Client) -> Client {
     client
 }
 
+/// Names the groups in `token_groups` by their keys, and checks that every member can send the app current names.
+fn with_group_keys(state: &View, client: Client, known: &Client) -> Result<Client, Refusal> {
+    if client.current_names == Some(true) && known.current_names != Some(true) {
+        check_supported(state)?;
+    }
+    let key = |typed: &String| stored_group(state, typed, known.token_groups.iter().flatten());
+    Ok(Client { token_groups: client.token_groups.as_ref().map(|groups| groups.iter().map(key).collect()), ..client })
+}
+
 impl Decision for CreateClient {
     type Value = Created;
     type Fault = Refusal;
@@ -175,6 +185,7 @@ fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> 
         has_given_secret: given.secret.as_ref().map(|_| true),
         ..client.clone()
     };
+    let client = with_group_keys(on.state, client, &Client::default())?;
     check(&client, &Client::default())?;
     check_offered(on, &client, &Client::default())?;
     let (id, mut changes) = match &given.id {
@@ -278,6 +289,7 @@ impl Decision for EditClient {
             has_given_secret: known.has_given_secret,
             ..with_small_hosts(client, known)
         };
+        let client = with_group_keys(on.state, client, known)?;
         check(&client, known)?;
         check_offered(on, &client, known)?;
         if client.auth_method.has_secret() && on.state.client_secret(&self.id).is_none() {
@@ -361,6 +373,9 @@ pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
     check_addresses(client, known)?;
     if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
         return Err(Refusal::invalid("access_token_claims", "this setting is not available to self-registered apps"));
+    }
+    if client.current_names == Some(true) && client.is_self_registered == Some(true) {
+        return Err(Refusal::invalid("current_names", "this setting is not available to self-registered apps"));
     }
     for name in &client.grants {
         let Some(grant) = Grant::parse(name) else {

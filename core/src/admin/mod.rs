@@ -13,6 +13,7 @@ mod nodes;
 mod plain;
 mod recovery;
 mod register;
+mod rename;
 mod sessions;
 mod users;
 
@@ -29,6 +30,7 @@ pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};
 pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
+pub use rename::{RenameGroup, RenameUser};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};

@@ -280,7 +280,12 @@ impl Known {
 
     /// The answer of the directory, if it was asked.
     pub fn attested(&self) -> Option<&Attested> {
-        self.worked.iter().find_map(|worked| match worked {
+        self.attestations().next()
+    }
+
+    /// All answers of the directory, in the order of the queries.
+    pub fn attestations(&self) -> impl Iterator<Item = &Attested> {
+        self.worked.iter().filter_map(|worked| match worked {
             Worked::Attested(attested) => Some(attested),
             _ => None,
         })

@@ -174,7 +174,7 @@ impl Session {
     }
 
     /// Validates the session again: on the newest state it may have ended.
-    fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
+    pub(super) fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         let is_open = session::flaw(on.state, self, on.now.wall).is_none()
             && on.state.user(&self.user).is_some_and(|user| user.sub == self.sub && !user.is_disabled);
         let may = is_open && !self.is_only_for_link() && self.may_change(on.state, on.now.wall);
@@ -253,7 +253,11 @@ impl Decision for SetUpAuthenticator {
         let set_up = SetUp { sub: *sub, secret: *secret, expires };
         let hidden = sealed::hide_value(on, SET_UP, &set_up).ok_or(LoginFault::NotReady)?;
         let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
-        let address = Zeroizing::new(totp::key_uri(uri::without_scheme(&on.state.config.issuer), user, &secret));
+        let address = Zeroizing::new(totp::key_uri(
+            uri::without_scheme(&on.state.config.issuer),
+            on.state.user_name(user),
+            &secret,
+        ));
         Ok((SetUpStarted { secret, address, hidden }, Vec::new()))
     }
 }
@@ -351,10 +355,11 @@ impl Decision for NewPasskey {
         self.session.permit(on)?;
         let Session { sid, user, sub, .. } = &self.session;
         let party = passkey::party(on)?;
-        let name = on.state.user(user).and_then(|user| user.profile.name.as_deref()).unwrap_or(user);
+        let name = on.state.user(user).and_then(|user| user.profile.name.as_deref());
+        let username = on.state.user_name(user);
         let options = json!({
             "rp": { "id": party.id, "name": party.id },
-            "user": { "id": passkey::text(&sub.0), "name": user, "displayName": name },
+            "user": { "id": passkey::text(&sub.0), "name": username, "displayName": name.unwrap_or(username) },
             "challenge": *passkey::challenge(on, Ceremony::Register, sid)?,
             "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
             "timeout": FRESH_MS,

@@ -8,6 +8,7 @@ mod directory;
 mod link;
 mod listing;
 pub mod operator;
+mod own_profile;
 mod passkey;
 mod password;
 mod renewal;
@@ -33,6 +34,10 @@ pub use link::{
     MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,
 };
 pub use listing::ListSession;
+pub use own_profile::{
+    CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
+    RequestEmailChange, SetDisplayName,
+};
 pub use passkey::{AskForPasskey, LogInWithPasskey};
 pub use password::{LogIn, LoggedIn, LoginFault};
 pub use renewal::{RenewSession, Renewed};

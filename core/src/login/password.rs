@@ -11,7 +11,8 @@ use super::session::{Session, amr};
 use super::upstream::{self, UpstreamFault, Vouched};
 use crate::ask::{Attested, Context, Decided, Decision, Inquiry, Stop, Work};
 use crate::config::Upstream;
-use crate::state::{Credential, DataKey, Sub, View};
+use crate::state::name::form;
+use crate::state::{Credential, DataKey, Namespace, Sub, View};
 
 /// The hash that is checked when there is no such user, so that the attempt takes as long as for a real user: Argon2id
 /// with the parameters of real hashes.
@@ -133,12 +134,20 @@ impl LogIn {
         if self.password.is_empty() || self.username.is_empty() {
             return Err(self.fail(on, LoginFault::BadCredentials));
         }
-        let (subject, claims) = match on.known.attested() {
-            Some(Attested::Person { subject, claims }) => (subject.clone(), claims.clone()),
-            Some(Attested::Nobody) => return Err(self.fail(on, LoginFault::BadCredentials)),
+        // The directory may know a renamed user by the alias, or only by the original name.
+        let renamed =
+            on.state.find_by_alias(Namespace::Users, &self.username).filter(|key| form(key) != form(&self.username));
+        let renamed = renamed.and_then(|key| Some((key, on.state.credential(key)?.directory_subject()?)));
+        let retry = renamed.filter(|_| on.known.attested() == Some(&Attested::Nobody));
+        let (subject, claims) = match on.known.attestations().nth(usize::from(retry.is_some())) {
+            Some(Attested::Person { subject, claims }) if retry.is_none_or(|(_, own)| own == subject) => {
+                (subject.clone(), claims.clone())
+            }
+            Some(Attested::Person { .. } | Attested::Nobody) => return Err(self.fail(on, LoginFault::BadCredentials)),
             Some(Attested::Silent) => return Err(self.fail(on, LoginFault::DirectorySilent)),
             None => {
-                let (username, password) = (self.username.clone(), self.password.clone());
+                let username = retry.map_or(self.username.as_str(), |(key, _)| key).to_owned();
+                let password = self.password.clone();
                 return Err(Stop::Work(Work::AskDirectory(Inquiry::Password { username, password })));
             }
         };

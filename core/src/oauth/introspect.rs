@@ -16,7 +16,7 @@ use super::{
 };
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, DataKey, View};
+use crate::state::{Client, DataKey, Namespace, View};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -227,9 +227,11 @@ impl ActiveToken {
         let owner = view.get::<Client>(&claims.client_id).zip(person.as_ref());
         let user_claims =
             owner.map(|(client, person)| for_access_token(view, client, &person.name, claims.scope.as_deref()));
+        let username =
+            |person: Person| view.name_for_app(Some(caller.client), Namespace::Users, &person.name).to_owned();
         ActiveToken {
             user_claims: user_claims.unwrap_or_default(),
-            username: person.map(|person| person.name).filter(|_| !hides_username(caller, &claims)),
+            username: person.map(username).filter(|_| !hides_username(caller, &claims)),
             active: true,
             scope: claims.scope,
             client_id: claims.client_id,

@@ -243,6 +243,11 @@ pub struct Client {
     #[n(50)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access_token_claims: Option<bool>,
+    /// Whether the app receives the current names of renamed users and groups. By default it receives their original
+    /// names.
+    #[n(69)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub current_names: Option<bool>,
 }
 
 impl Client {

@@ -12,9 +12,11 @@ use serde::de::DeserializeOwned;
 
 use super::FactorResets;
 use super::access::{AppDenial, AppRule};
+use super::alias::{Alias, AliasOwner};
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
 use super::consent::Consent;
+use super::email_change::EmailChange;
 use super::exchange::ExchangeRule;
 use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::group::{Group, Membership};
@@ -47,6 +49,9 @@ pub const TABLE: &[Kind] = &[
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),
+    held::<Alias>(),
+    held::<AliasOwner>(),
+    held::<EmailChange>(),
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),

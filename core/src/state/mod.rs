@@ -4,6 +4,7 @@
 //! nothing here knows messages or peers.
 
 mod access;
+mod alias;
 mod app_index;
 mod capability;
 mod cell_id;
@@ -12,6 +13,7 @@ mod client;
 mod client_auth;
 mod consent;
 mod cutoff;
+mod email_change;
 mod entry;
 mod exchange;
 mod factor;
@@ -47,6 +49,7 @@ mod wanted;
 mod wrapping;
 
 pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
+pub use alias::{Alias, AliasOwner, MAX_ALIASES, Namespace};
 pub use app_index::AppIndex;
 pub use capability::Capability;
 pub use cell_id::CellId;
@@ -55,6 +58,7 @@ pub use client::{Client, MAX_ACCESS_TTL_S};
 pub use client_auth::{ClientAuthMethod, ClientSecret, FormerSecret, SharedSecrets};
 pub use consent::Consent;
 pub use cutoff::{KnownCutoffs, Subject};
+pub use email_change::{EmailChange, ProfileSource};
 pub use entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES, Names};
 pub use exchange::ExchangeRule;
 pub use factor::{

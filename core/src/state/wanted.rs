@@ -1,9 +1,9 @@
 //! Describes data that a question lacks here and that peers may have. Nothing here asks a peer.
 
 use super::{
-    AppDenial, AppRule, Authenticator, Client, ClientSecret, Collection, Consent, Credential, EntryId, ExchangeRule,
-    FactorResets, Member as _, Membership, Passkey, Profile, RecoveryCodes, SharedSecrets, Sub, UpstreamIdentity,
-    View, WrappingKeyId, status,
+    AppDenial, AppRule, Authenticator, Client, ClientSecret, Collection, Consent, Credential, EmailChange, EntryId,
+    ExchangeRule, FactorResets, Member as _, Membership, Passkey, Profile, RecoveryCodes, SharedSecrets, Sub,
+    UpstreamIdentity, View, WrappingKeyId, status,
 };
 use crate::crdt::Hlc;
 
@@ -61,6 +61,7 @@ impl DataKey {
                 Profile::COLLECTION,
                 Sub::COLLECTION,
                 Credential::COLLECTION,
+                EmailChange::COLLECTION,
                 status::USERS,
                 Authenticator::COLLECTION,
                 RecoveryCodes::COLLECTION,

@@ -9,8 +9,14 @@ use crate::page::Listed;
 /// A group.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct GroupResponse {
-    /// The group name.
+    /// The original group name, which a rename does not change.
     pub name: String,
+    /// The current name, if the group was renamed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_name: Option<String>,
+    /// The further names that are reserved for the group.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
     /// The profile fields.
     #[serde(flatten)]
     pub profile: Map<String, Value>,

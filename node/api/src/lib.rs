@@ -22,6 +22,7 @@ pub mod health;
 pub mod keys;
 pub mod mail;
 pub mod members;
+pub mod names;
 pub mod nodes;
 pub mod page;
 pub mod plain;

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::names::NameConflict;
 use crate::readiness::Readiness;
 
 /// The status of the responding node and its peers.
@@ -16,6 +17,9 @@ pub struct ClusterStatus {
     pub issuer: Option<String>,
     /// The nodes.
     pub nodes: Vec<NodeStatus>,
+    /// The first 100 names that were given to two users or two groups concurrently.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub name_conflicts: Vec<NameConflict>,
 }
 
 /// The status of one node.

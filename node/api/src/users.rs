@@ -24,7 +24,7 @@ pub struct UserBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String")]
     pub password_hash: Option<String>,
-    /// The username, which is required for a new user and cannot be changed.
+    /// The username, which is required for a new user. An update cannot change it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String")]
     pub username: Option<String>,
@@ -41,8 +41,14 @@ fn not_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<BTreeSe
 /// A user, as administrators see them.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct UserResponse {
-    /// The username.
+    /// The original username, which a rename does not change.
     pub username: String,
+    /// The current username, if the user was renamed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_username: Option<String>,
+    /// The further names that are reserved for the user.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
     /// The subject identifier.
     pub sub: String,
     /// Whether the user is disabled.
@@ -53,8 +59,11 @@ pub struct UserResponse {
     pub has_second_factor: bool,
     /// The number of passkeys.
     pub passkeys: usize,
-    /// The user's groups.
+    /// The user's groups, by their original names.
     pub groups: Vec<String>,
+    /// The current names of `groups`, if any of them was renamed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub current_groups: Option<Vec<String>>,
     /// The profile fields.
     #[serde(flatten)]
     pub profile: Map<String, Value>,

@@ -26,6 +26,8 @@ mod keys;
 mod ledger;
 mod links;
 mod mailed_links;
+mod names;
+mod own_email;
 mod passkeys;
 mod providers;
 mod races;
@@ -101,6 +103,9 @@ tasks! {
     ChangePassword change_password 1 "PERSON changes their password",
     SetPassword set_password 1 "set a new password for PERSON",
     ChangeAddress change_address 1 "change the email address of PERSON",
+    ChangeOwnEmail change_own_email 1 "PERSON changes their email address with a confirmation link",
+    Rename rename 1 "rename PERSON and one of their groups",
+    RenameConflict rename_conflict 1 "a rename conflicts with a change on another node",
     Disable disable 1 "disable PERSON",
     DeletePerson delete_person 2 "delete PERSON",
     AddAuthenticator add_authenticator 2 "PERSON sets up an authenticator app",
@@ -137,6 +142,7 @@ tasks! {
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",
     TryRoutes try_routes 10 "a caller with one role requests every route",
     FollowPages follow_pages 5 "a browser follows the redirects from an app to the node and back",
+    EditOwnProfile edit_own_profile 1 "a user changes their name and email address on the account page",
     FillInConsole fill_in_console 3 "an administrator submits forms in the console",
     Guess guess 3 "an attacker guesses credentials until rate limited",
     RequestLinkByMail request_link_by_mail 2 "a user gets a password link by email",
@@ -147,7 +153,10 @@ impl Task {
     /// Whether the task tests the HTTP interface itself, and so runs only in turmoil mode.
     pub fn needs_http(self) -> bool {
         use Task::*;
-        matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+        matches!(
+            self,
+            EditOwnProfile | TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser
+        )
     }
 }
 

@@ -8,7 +8,7 @@ use crate::ask::Change;
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{Group, Membership, Sub, UpstreamIdentity, View};
+use crate::state::{Group, Membership, Namespace, Sub, UpstreamIdentity, View};
 
 impl Vouched {
     /// The changes that put a user into the groups that the provider names, and take them out of the other groups that
@@ -24,9 +24,9 @@ impl Vouched {
             return Vec::new();
         }
         let belongs = |group: &str| state.is_member(user, group);
-        let mapped: BTreeSet<&str> = upstream.groups.iter().map(|(_, group)| group.as_str()).collect();
+        let mapped: BTreeSet<&str> = upstream.groups.iter().map(|(_, group)| state.group_key(group)).collect();
         let own = self.own_groups(state, upstream);
-        let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(upstream)).collect();
+        let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
 
         let account = UpstreamIdentity::id(&upstream.issuer, &self.subject);
         let given = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
@@ -54,7 +54,7 @@ impl Vouched {
 
     /// The groups that this person would get at their first sign-in.
     pub(in crate::login) fn groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
-        self.own_groups(state, upstream).into_iter().chain(self.mapped_groups(upstream)).collect()
+        self.own_groups(state, upstream).into_iter().chain(self.mapped_groups(state, upstream)).collect()
     }
 
     /// Whether this account is in one of the provider's allowed groups, if there are any.
@@ -66,10 +66,11 @@ impl Vouched {
     }
 
     /// The groups here to which the configuration maps those of the provider.
-    fn mapped_groups(&self, upstream: &Upstream) -> impl Iterator<Item = String> {
+    fn mapped_groups(&self, state: &View, upstream: &Upstream) -> Vec<String> {
         let named = self.texts(&upstream.groups_claim);
-        let means = move |(value, group): &(String, String)| contains(upstream, &named, value).then(|| group.clone());
-        upstream.groups.iter().filter_map(means)
+        let mapped = upstream.groups.iter().filter(|(value, _)| contains(upstream, &named, value));
+        let keys = mapped.map(|(_, group)| state.group_key(group));
+        keys.filter(|group| !is_alias(state, group)).map(str::to_owned).collect()
     }
 
     /// The groups that have the same names here as in the directory. If a group exists in lower case, all spellings mean that one. Nobody becomes an
@@ -85,9 +86,15 @@ impl Vouched {
         };
         let powers = [&state.config.admin_group, &state.config.helper_group].map(|group| group.to_lowercase());
         let has_power = |name: &String| powers.contains(&name.to_lowercase());
-        let is_usual = |name: &String| check_name("group", name).is_ok() && !has_power(name);
+        let is_usual =
+            |name: &String| check_name("group", name).is_ok() && !has_power(name) && !is_alias(state, name);
         self.texts(Vouched::OWN_GROUPS).into_iter().map(here).filter(is_usual).collect()
     }
+}
+
+/// Whether a name is no group's key, and an alias keeps a new group from having it.
+fn is_alias(state: &View, name: &str) -> bool {
+    state.get::<Group>(name).is_none() && state.is_reserved_for_group(name)
 }
 
 /// Whether a provider's list of groups contains this one. Only GitHub's names are case-insensitive.
@@ -107,7 +114,8 @@ fn create_missing(state: &View, upstream: &Upstream, user: &str, wanted: &BTreeS
     let created = missing.iter().filter_map(|name| Change::put(*name, &group).ok());
     let own = Membership::prefix(user);
     let left_behind = state.memberships_in(&missing).filter(|id| !id.starts_with(&own));
-    created.chain(left_behind.map(Change::remove::<Membership>)).collect()
+    let aliases = missing.iter().flat_map(|name| state.alias_cells(Namespace::Groups, name)).map(Change::Remove);
+    created.chain(left_behind.map(Change::remove::<Membership>)).chain(aliases).collect()
 }
 
 /// The change that records which groups an account gave its owner.

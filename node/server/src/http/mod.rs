@@ -82,6 +82,9 @@ struct App {
     reminders: forgot::Reminders,
     /// Limits the links that help desk members have mailed to one user.
     mailed_links: limit::Limiter<String>,
+    /// Limits the confirmation links that one user requests for new email addresses.
+    email_confirmations: limit::Limiter<String>,
+    name_alarms: ops::names::NameAlarms,
     callers: Arc<Callers>,
     devices: device::Devices,
     proofs: operator::Proofs,
@@ -161,6 +164,8 @@ impl Responder {
             mailer: Mailer::new(ports.mail, meters.clone()),
             reminders: forgot::Reminders::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
+            email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
+            name_alarms: Default::default(),
             meters,
             storage: ports.storage,
             blocking_pool: ports.blocking_pool,

@@ -140,6 +140,8 @@ texts! {
     }
     mail: Mail {
         greeting(name), greeting_to_anybody, invited(place), invited_lead(place, user), new_password(place),
+        confirm(place), confirm_lead(user, place), confirm_until(date), changed(place),
+        changed_lead(user, place, address), changed_by_other,
         reset_lead(user, place), forgotten_lead(user, place), choose_password, until(date), unexpected, not_you,
         test(place), test_lead(place)
     }
@@ -184,6 +186,15 @@ texts! {
     account: Account {
         title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console,
         removal_ends_sessions, sessions_ended
+    }
+    own_profile: OwnProfile {
+        title, in_directory, at_provider(provider), verified(address), unverified(address), no_address, no_mail,
+        pending(address, date), cancel, cancelled, change_name, name, name_help, save_name, name_saved, add_email,
+        change_email, verify_email, email_help, send, sent, wrong_address, too_many, not_sent
+    }
+    confirm_email: ConfirmEmail {
+        title, lead(address, user), button, done, done_lead(address, user), invalid, invalid_lead(link), taken,
+        taken_lead(link)
     }
     sessions: Sessions {
         title, lead(since, until), end_all, caption, browser, this_browser, browser_on(browser, system),
@@ -271,6 +282,14 @@ texts! {
     }
     helping: Helping {
         let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
+    }
+    rename: Rename {
+        title(name), lead(name), name, name_help, button, original, original_lead(name), current_names,
+        current_names_help
+    }
+    name_audit: NameAudit {
+        user_renamed(former, name), group_renamed(former, name), not_renamed(name), display_name_changed(person),
+        email_requested(person, address), email_cancelled(person), email_confirmed(person)
     }
     person_edit: PersonEdit {
         title(name), name, given_name, family_name, email, confirmed, confirmed_help, phone_number, locale, locale_help

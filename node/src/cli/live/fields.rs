@@ -101,7 +101,8 @@ impl Fields {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         if !changes.is_empty() {
             let known = node.ask(("GET", path), None).await?.json;
-            for (name, how, values) in changes {
+            for (name, how, mut values) in changes {
+                super::names::resolve_groups(node, &name, &mut values, &known[&name]).await?;
                 let list = self.changed(&name, fields.get(&name).unwrap_or(&known[&name]), how, &values);
                 fields.extend(list.map(|list| (name, list)));
             }

@@ -13,6 +13,7 @@ mod issuer_warning;
 mod keys;
 mod mail;
 pub(super) mod members;
+mod names;
 mod plain;
 mod reach;
 mod recipes;

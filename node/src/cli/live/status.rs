@@ -8,6 +8,7 @@ use clap::builder::styling::{AnsiColor, Style};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use symbolon_api::health::{Health, Severity};
+use symbolon_api::names::NameConflict;
 use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_api::statistics::Statistics;
 use symbolon_api::status::ClusterStatus;
@@ -65,7 +66,7 @@ impl StatusArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
         let mut has_warned = false;
         loop {
-            let (rows, warning) = look(node).await?;
+            let (rows, warning, conflicts) = look(node).await?;
             if self.watch && !node.json {
                 crate::cli::print("\x1b[2J\x1b[H")?;
             }
@@ -83,6 +84,7 @@ impl StatusArgs {
                 warning.print();
                 has_warned = true;
             }
+            super::names::warn_of_conflicts(&conflicts);
             if !self.watch {
                 return Ok(());
             }
@@ -172,7 +174,7 @@ fn status_text(report: &Report) -> String {
     if report.problems.is_empty() { word.to_owned() } else { format!("{word} ({})", report.problems) }
 }
 
-async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Failure> {
+async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>, Vec<NameConflict>), Failure> {
     let status: ClusterStatus = node.get("/api/admin/status").await?;
     let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
@@ -208,7 +210,7 @@ async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>), Fa
         });
     }
     rows.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok((rows, warning))
+    Ok((rows, warning, status.name_conflicts))
 }
 
 /// Whether another node reports the same state digest as the queried node.

@@ -57,6 +57,7 @@ impl HttpNode {
             ChangePassword change_password, StopSecondFactor stop_second_factor, AddPasskey add_passkey,
             RemovePasskey remove_passkey, UseLink use_link, AnswerDevice answer_device,
             EndListedSession end_listed_session, EndSessions end_sessions, EndEverything end_everything,
+            RenameUser rename_user, RenameGroup rename_group,
             EditUser edit_user, DeleteUser delete_user, SetDisabled set_disabled, ResetFactors reset_factors,
             SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,
             DeleteClient delete_client, SetDenial set_denial, PutPlain put_plain, RemovePlain remove_plain,

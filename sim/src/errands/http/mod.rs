@@ -12,6 +12,7 @@ mod dispatch;
 mod flows;
 mod guessing;
 mod mail;
+mod names;
 mod oauth;
 mod page;
 mod responses;

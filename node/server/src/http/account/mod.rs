@@ -2,6 +2,7 @@
 //! `templates/account/`. A change of password or factors, other than a new passkey, ends all sessions, and this browser gets a new one.
 
 mod form;
+pub(super) mod profile;
 pub(super) mod ways_in;
 
 use std::net::SocketAddr;
@@ -33,6 +34,7 @@ use time::Month;
 use zeroize::Zeroizing;
 
 use self::form::AccountForm;
+use self::profile::ProfileSection;
 use super::pages::{Pages, Site};
 use super::{ApiError, App};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
@@ -52,6 +54,7 @@ use crate::i18n::{Texts, Words};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/account", get(show))
+        .merge(profile::routes())
         .route("/ui/account/sign-out", post(sign_out_everywhere))
         .route("/ui/account/sessions/end", post(end_session))
         .route("/ui/account/apps/remove", post(remove_app))
@@ -75,6 +78,7 @@ struct AccountPage<'a> {
     /// The display name, or the login name if there is none.
     name: String,
     email: Option<String>,
+    profile: ProfileSection<'a>,
     /// Administrators get a link to the console.
     is_admin: bool,
     /// The confirmation of a change that was just made.
@@ -269,8 +273,9 @@ impl Person {
         render(&AccountPage {
             site: self.app.site(),
             user,
-            name: profile.name.unwrap_or_else(|| user.clone()),
+            name: profile.name.unwrap_or_else(|| view.user_name(user).to_owned()),
             email: profile.email,
+            profile: ProfileSection::of(&self.app, &view, user),
             is_admin: view.is_admin(user),
             done: value("done").and_then(|what| done(&self.app, what)),
             problem,
@@ -361,7 +366,7 @@ fn done<'a>(app: &'a Pages, what: &str) -> Option<Words<'a>> {
         "app-removed" => text.apps.removed(),
         "passkey-removed" => and_signed_out(text, text.passkeys.removed()),
         "account-removed" => and_signed_out(text, text.upstreams.removed()),
-        _ => return None,
+        _ => return profile::done(text, what),
     })
 }
 
@@ -488,7 +493,7 @@ async fn set_up_app(AccountForm(person, form): AccountForm) -> Result<Response, 
     let (site, user) = (app.site(), &person.session.user);
     let address = match site.name == site.host {
         true => started.address.clone(),
-        false => Zeroizing::new(totp::key_uri(&site.name, user, &started.secret)),
+        false => Zeroizing::new(totp::key_uri(&site.name, &site.names.user(user), &started.secret)),
     };
     let picture = QrCode::new(address.as_bytes()).map(|code| code.render::<svg::Color<'_>>().build());
     let picture = picture.unwrap_or_default();

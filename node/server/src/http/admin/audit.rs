@@ -12,7 +12,7 @@ use super::Admin;
 use super::page::{ListUrl, with_link};
 use super::trail::MAX_LINES;
 use super::trails::{self, TrailRequest, Trails};
-use crate::http::login::attribution::{actor_filter, name_users};
+use crate::http::login::attribution::{actor_filter, key_of_alias, name_users};
 use crate::http::middleware::read::Params;
 use crate::http::{ApiError, App};
 use crate::runtime::ports::Past;
@@ -65,12 +65,14 @@ pub(super) async fn list(
     let cursor = query.cursor.as_deref().map(Cursor::parse).transpose()?;
     let until_ms = query.until.map(|until| until.saturating_mul(1000).saturating_sub(1));
     let (actor, proven) = actor_filter(&app.handle.view(), query.actor.clone());
+    let key = query.subject.as_deref().and_then(|typed| key_of_alias(&app.handle.view(), typed));
     let wanted = TrailRequest {
         since_ms: query.since.unwrap_or(0).saturating_mul(1000),
         until_ms: until_ms.into_iter().chain(cursor.map(|cursor| cursor.at_ms)).min(),
         actor,
         proven,
         subject: query.subject.clone(),
+        also: key,
         // One more entry shows whether the log continues.
         limit: limit + 1 + cursor.map_or(0, |cursor| cursor.seen),
         ..TrailRequest::default()

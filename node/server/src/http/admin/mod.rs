@@ -11,6 +11,7 @@ pub(super) mod issuer_url;
 mod keys;
 mod mail;
 mod members;
+mod names;
 pub(super) mod node_name;
 mod nodes;
 pub(super) mod operator;
@@ -53,6 +54,7 @@ pub(super) fn routes() -> Routes {
         .merge(plain::routes())
         .merge(users::routes())
         .merge(groups::routes())
+        .merge(names::routes())
         .merge(directory::routes())
         .merge(keys::routes())
         .merge(nodes::routes())

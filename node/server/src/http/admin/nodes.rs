@@ -111,7 +111,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
         })
         .collect();
     let (now, issuer) = (app.now().0 as f64 / 1e3, Some(view.config.issuer.clone()));
-    to_json(ClusterStatus { now, issuer, nodes }).into_response()
+    to_json(ClusterStatus { now, issuer, nodes, name_conflicts: super::names::conflicts(&view) }).into_response()
 }
 
 async fn seed(

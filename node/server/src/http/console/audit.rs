@@ -164,7 +164,7 @@ impl AuditFilter {
         };
         // The trail has apps by their ids, and people by their login names. A group may have the name of an app.
         let app = find_app(&view, &self.subject).map(|(id, _)| id.to_owned());
-        let subject = app.unwrap_or_else(|| user(&self.subject));
+        let subject = app.unwrap_or_else(|| user(view.group_key(&self.subject)));
         // A bare name means a person, or else an app. Other actors are typed as in the log, such as `node n2`.
         let named = find_app(&view, &self.who).filter(|_| view.find_user(&self.who).is_none());
         let (actor, proven) = match (self.who.as_str(), named) {

@@ -32,7 +32,7 @@ pub(in crate::http) enum Here {
 pub(in crate::http) struct Frame {
     site: Site,
     here: Here,
-    /// The login name of the reader.
+    /// The current username of the reader.
     pub(in crate::http) user: String,
     /// The name of this node, whose view the page shows.
     pub(in crate::http) node: Arc<str>,
@@ -99,7 +99,7 @@ impl Frame {
             pulse,
             site: reader.app.site(),
             here,
-            user: reader.session.user.clone(),
+            user: view.user_name(&reader.session.user).to_owned(),
             node,
             is_admin: reader.is_admin(),
             is_helper: reader.is_helper(),

@@ -21,6 +21,7 @@ mod line;
 mod my_apps;
 mod people;
 mod question;
+mod rename;
 mod steps;
 mod zone;
 
@@ -60,6 +61,7 @@ pub(super) fn routes() -> Routes {
         .merge(people::routes())
         .merge(groups::routes())
         .merge(group::routes())
+        .merge(rename::routes())
         .merge(apps::routes())
         .merge(my_apps::routes())
 }

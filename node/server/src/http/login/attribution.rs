@@ -4,7 +4,7 @@
 use serde_json::Value;
 use symbolon_core::ask::{Actor, Context, Details, Outcome, Question};
 use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, ShowSecondFactor, UseLink};
-use symbolon_core::state::View;
+use symbolon_core::state::{Namespace, View};
 
 /// The actions, other than opening a session, in which an anonymous caller authenticates as the entry's subject.
 const AS_SUBJECT: [&str; 4] = [UseLink::NAME, AddPasskeyByLink::NAME, ShowSecondFactor::NAME, LogInWithPasskey::NAME];
@@ -44,11 +44,16 @@ pub(in crate::http) fn reason(view: &View, typed: &str, fault: LoginFault) -> St
 /// The actor to search for, and the login name if the actor is a user. A user's name alone stands for `user NAME`.
 pub(in crate::http) fn actor_filter(view: &View, actor: Option<String>) -> (Option<String>, Option<String>) {
     let user = actor.as_deref().and_then(|actor| match actor.strip_prefix("user ") {
-        Some(name) => Some(name.to_owned()),
+        Some(name) => Some(view.find_by_alias(Namespace::Users, name).unwrap_or(name).to_owned()),
         None if actor == Actor::Operator.to_string() => None,
         None => view.find_user(actor).map(|name| name.to_string()),
     });
     (user.clone().map(|name| Actor::User(name).to_string()).or(actor), user)
+}
+
+/// The name under which the audit log records the user or the group with this alias.
+pub(in crate::http) fn key_of_alias(view: &View, typed: &str) -> Option<String> {
+    [Namespace::Users, Namespace::Groups].into_iter().find_map(|of| view.find_by_alias(of, typed)).map(str::to_owned)
 }
 
 /// Adds `authenticated_as` to the audit entries in which an anonymous caller proved to be a user.

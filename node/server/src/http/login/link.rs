@@ -140,7 +140,7 @@ impl<'a> Holder<'a> {
             site: self.app.site(),
             link_id: id_of(&self.link),
             user,
-            name: name.unwrap_or(user),
+            name: name.unwrap_or(view.user_name(user)),
             is_new: self.opened.purpose == LinkPurpose::Invitation,
             min_password_chars: MIN_PASSWORD_CHARS,
             problem,

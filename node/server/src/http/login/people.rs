@@ -257,7 +257,7 @@ async fn filled_page(
             app: client,
             letter,
             request,
-            username,
+            username: if is_signed_in { view.user_name(username) } else { username },
             refuse,
             problem,
             upstreams,

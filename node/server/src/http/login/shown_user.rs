@@ -19,7 +19,7 @@ pub(in crate::http) const FIELD: &str = "shown_user";
 /// The page that refuses a form, if the form shows another user than `user`.
 pub(in crate::http) fn refusal(app: &Pages, shown: Option<&str>, user: &str) -> Option<Response> {
     let (shown, text) = (other_than(shown, user)?, &app.text.problem);
-    Some(stop(app, StatusCode::CONFLICT, text.other_user(), text.other_user_lead(shown)))
+    Some(stop(app, StatusCode::CONFLICT, text.other_user(), text.other_user_lead(app.site().names.user(shown))))
 }
 
 /// Refuses a request whose query string names another user than `user`.

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use symbolon_core::ask::Actor;
 use symbolon_core::oauth::{ClaimWish, IssueForLogin, Issued, OAuthError, RenewLogin, TokenReply};
+use symbolon_core::state::{Client, Namespace};
 use zeroize::Zeroizing;
 
 use crate::crypto::password::MAX_PASSWORD_BYTES;
@@ -85,7 +86,9 @@ async fn login(
     let question = IssueForLogin { session, wish };
     let issued = app.ask_noting(Actor::User(user.clone()), question).await?;
     count(&app, &issued);
-    render(issued, json!({ "username": user }))
+    let view = app.handle.view();
+    let client = view.get::<Client>(&view.config.tokens.password_login);
+    render(issued, json!({ "username": view.name_for_app(client, Namespace::Users, &user) }))
 }
 
 async fn refresh(

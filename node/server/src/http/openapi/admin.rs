@@ -9,6 +9,7 @@ use symbolon_api::directory::{RecheckBody, RecheckResult};
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
 use symbolon_api::mail::{TestMailBody, TestMailResult};
 use symbolon_api::members::{Founding, LeaveResult, MemberList, NodeInvitation, Statements};
+use symbolon_api::names::NewName;
 use symbolon_api::nodes::{NodeList, Peer};
 use symbolon_api::recovery::DatabaseReview;
 use symbolon_api::sessions::{RevokedSessions, SessionList};
@@ -177,6 +178,7 @@ fn users() -> Vec<Operation> {
         )),
         edit(patch(one, "Equivalent to PUT.")),
         changes(delete(one, "Deletes a user, and revokes their sessions and tokens.")).fails(&[409]),
+        rename("/api/admin/users/{name}/name", "Renames a user. Apps keep receiving the original name by default."),
         changes(put(disabled, "Disables a user, and revokes their sessions and tokens.")),
         changes(delete(disabled, "Enables a disabled user.")),
         changes(delete(
@@ -197,11 +199,17 @@ fn users() -> Vec<Operation> {
     ]
 }
 
+fn rename(path: &str, summary: &str) -> Operation {
+    put(path, summary).by(Admin).json(request::<NewName>(), json!({ "name": "new-name" })).fails(&[404, 409]).done()
+}
+
 fn groups() -> Vec<Operation> {
     let example = json!({ "claims": { "role": ["writer"] } });
     let mut operations = collection("groups", "{name}", "group", "GroupProfile", "Group", example);
     let members = get("/api/admin/groups/{name}/members", "Lists the users who belong to a group.");
     operations.push(members.by(Admin).fails(&[404]).paged("members", a("User")));
+    let summary = "Renames a group. Apps keep receiving the original name by default.";
+    operations.push(rename("/api/admin/groups/{name}/name", summary));
     operations
 }
 

@@ -1,6 +1,7 @@
 //! What operators and orchestrators ask: alive, ready, metrics. Alive means that this process answers, and no more.
 
 pub(super) mod authority;
+pub(super) mod names;
 pub(super) mod setup;
 
 use std::collections::BTreeMap;
@@ -47,8 +48,9 @@ pub(super) fn readiness(app: &App) -> Readiness {
         |(name, detail): &(&'static str, String)| Condition { name: (*name).to_owned(), detail: detail.clone() };
     let reasons: Vec<Condition> = app.handle.reasons().iter().map(told).collect();
     let of_certificate = served(app).map_or_else(Vec::new, |certificate| certificate.flaws(app.now()));
-    let alarms =
+    let mut alarms: Vec<Condition> =
         view.readiness.alarms.iter().chain(&of_certificate).chain(&app.rechecks.alarms()).map(told).collect();
+    alarms.extend(app.name_alarms.of(&view).iter().map(told));
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 

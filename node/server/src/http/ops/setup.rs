@@ -120,7 +120,17 @@ impl<'a> SetupRequest<'a> {
         };
         let name = Some(self.desk.name()).filter(|name| !name.is_empty()).unwrap_or(NAME).to_owned();
         let (text, host) = (self.text.clone(), name.clone());
-        Site { text, host, name, has_logo: false, has_accent: false, root, has_passkeys: false, help: Words::of("") }
+        Site {
+            text,
+            host,
+            name,
+            has_logo: false,
+            has_accent: false,
+            root,
+            has_passkeys: false,
+            help: Words::of(""),
+            names: Default::default(),
+        }
     }
 
     /// The address that the browser used, as far as the headers tell. People see it, and can change it.

@@ -2,6 +2,7 @@
 
 pub(super) mod branding;
 pub(super) mod mails;
+mod names;
 
 use std::convert::Infallible;
 use std::ops::Deref;
@@ -15,6 +16,7 @@ use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::oauth::Form;
 use symbolon_core::uri;
 
+use self::names::Names;
 use super::App;
 use crate::i18n::{Languages, Texts, Words};
 use crate::mail::message::is_address;
@@ -90,6 +92,7 @@ pub(super) struct Site {
     pub(super) has_passkeys: bool,
     /// The contact for people who cannot sign in; empty if the operator named none.
     pub(super) help: Words<'static>,
+    pub(super) names: Names,
 }
 
 impl Site {
@@ -100,7 +103,7 @@ impl Site {
         let (has_logo, has_accent) = (app.branding.logo.is_some(), app.branding.accent.is_some());
         let (host, has_passkeys) = (host.to_owned(), RelyingParty::of(issuer).is_some());
         let help = helper(&app.branding.help);
-        Site { text, host, name, has_logo, has_accent, root, has_passkeys, help }
+        Site { text, host, name, has_logo, has_accent, root, has_passkeys, help, names: Names::of(app) }
     }
 
     /// The address of a page of ours.

@@ -1,5 +1,7 @@
 //! Who may use an app: everybody, some groups or nobody, with a second factor or without; and who is kept out of it.
 
+use std::collections::BTreeMap;
+
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
@@ -100,6 +102,8 @@ pub(super) struct AccessSummary {
     each_of: Vec<Vec<String>>,
     /// The groups for which the app itself is set up; empty if it is for all users.
     admitted: Vec<String>,
+    /// The current names of these groups, by their keys.
+    current: BTreeMap<String, String>,
 }
 
 impl AccessPage<'_> {
@@ -126,7 +130,9 @@ impl AccessSummary {
         let groups = Vec::from_iter(rule.groups.unwrap_or_default()).join("\n");
         let needs_second_factor = rule.second_factor.is_some();
         let admitted = Vec::from_iter(view.get::<Client>(id).and_then(admitted_groups).unwrap_or_default());
-        AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of, admitted }
+        let keys = names(&groups).into_iter().chain(each_of.iter().flatten().chain(&admitted).map(String::as_str));
+        let current = keys.map(|key| (key.to_owned(), view.group_name(key).to_owned())).collect();
+        AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of, admitted, current }
     }
 
     /// Reads the rule from the form. Entering groups where there were none restricts the app to them, even if
@@ -143,6 +149,7 @@ impl AccessSummary {
             unknown: Vec::new(),
             each_of: Vec::new(),
             admitted: before.admitted.clone(),
+            current: before.current.clone(),
         }
     }
 
@@ -164,18 +171,30 @@ impl AccessSummary {
     pub(super) fn in_words<'a>(&self, text: &'a Texts) -> Words<'a> {
         let has_no_role = |group: &&str| !self.admitted.iter().any(|admitted| admitted == group);
         match self.who {
-            "all" if !self.admitted.is_empty() => text.app_access.only_roles(self.admitted.join(", ")),
+            "all" if !self.admitted.is_empty() => text.app_access.only_roles(self.shown(&self.admitted, ", ")),
             "all" => text.app_access.everybody_may(),
             "nobody" => text.app_access.nobody_may(),
             _ if !self.each_of.is_empty() => {
-                let lists: Vec<String> = self.each_of.iter().map(|list| format!("({})", list.join(", "))).collect();
+                let lists: Vec<String> =
+                    self.each_of.iter().map(|list| format!("({})", self.shown(list, ", "))).collect();
                 text.app_access.each_may(lists.join(" "))
             }
             _ if !self.admitted.is_empty() && self.names().iter().any(has_no_role) => {
-                text.app_access.groups_and_roles(self.names().join(", "), self.admitted.join(", "))
+                text.app_access.groups_and_roles(self.shown(&self.names(), ", "), self.shown(&self.admitted, ", "))
             }
-            _ => text.app_access.groups_may(self.names().join(", ")),
+            _ => text.app_access.groups_may(self.shown(&self.names(), ", ")),
         }
+    }
+
+    /// Joins the current names of these groups.
+    fn shown(&self, keys: &[impl AsRef<str>], separator: &str) -> String {
+        let names = keys.iter().map(AsRef::as_ref).map(|key| self.current.get(key).map_or(key, String::as_str));
+        names.collect::<Vec<_>>().join(separator)
+    }
+
+    /// The content of the form's field.
+    fn lines(&self) -> String {
+        self.shown(&self.names(), "\n")
     }
 
     fn names(&self) -> Vec<&str> {
@@ -226,7 +245,7 @@ fn page<'a>(
         said: AccessSummary::of(view, id),
         reader: view.may_use(&console.session.user, id),
         closed_roles: closed_roles(view, id, client),
-        offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| &**name).collect(),
+        offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| view.group_name(name)).collect(),
         denied: Denied::find(view, id, parameter(query, "q").unwrap_or_default().trim().to_owned()),
         user: String::new(),
         problems: Problems::default(),

@@ -90,6 +90,7 @@ pub(super) fn closed_roles(view: &View, id: &str, client: &Client) -> Option<(St
     let said = AccessSummary::of(view, id);
     let groups = said.for_groups().filter(|groups| !groups.is_empty())?;
     let closed: BTreeSet<&str> = roles_of(client).map(|(of, _)| of).filter(|of| !groups.contains(of)).collect();
-    let closed: Vec<&str> = closed.into_iter().collect();
+    let closed: Vec<&str> = closed.into_iter().map(|group| view.group_name(group)).collect();
+    let groups: Vec<&str> = groups.into_iter().map(|group| view.group_name(group)).collect();
     (!closed.is_empty()).then(|| (closed.join(", "), groups.join(", ")))
 }

@@ -85,6 +85,7 @@ struct AppForm {
     ttl: String,
     scopes: BTreeSet<String>,
     access_token_claims: bool,
+    current_names: bool,
 }
 
 impl AppPage<'_> {
@@ -125,6 +126,7 @@ impl AppForm {
             ttl: client.access_token_ttl_s.map(minutes).unwrap_or_default(),
             scopes: client.scopes.clone(),
             access_token_claims: client.access_token_claims == Some(true),
+            current_names: client.current_names == Some(true),
         }
     }
 
@@ -144,6 +146,10 @@ impl AppForm {
             access_token_claims: match form.get("has_access_token_claims") {
                 Some(_) => form.get("access_token_claims").is_some(),
                 None => client.access_token_claims == Some(true),
+            },
+            current_names: match form.get("has_current_names") {
+                Some(_) => form.get("current_names").is_some(),
+                None => client.current_names == Some(true),
             },
         }
     }
@@ -174,6 +180,9 @@ impl AppForm {
         }
         if self.access_token_claims != before.access_token_claims {
             changed.insert("access_token_claims".into(), json!(self.access_token_claims));
+        }
+        if self.current_names != before.current_names {
+            changed.insert("current_names".into(), json!(self.current_names));
         }
         Ok(Value::Object(changed))
     }

@@ -85,6 +85,7 @@ impl Teller<'_> {
             "scope" => page.scopes(),
             "access_token_ttl_s" => page.life(),
             "access_token_claims" => page.token_claims(),
+            "current_names" => self.text.rename.current_names(),
             other => Words::of(other),
         };
         label.into_owned()

@@ -2,6 +2,7 @@
 //! a link to its page.
 
 mod apps;
+mod names;
 
 use std::sync::Arc;
 
@@ -94,7 +95,8 @@ impl Teller<'_> {
     /// The sentence that describes an action or its refusal.
     fn sentence(&self, deed: &Deed<'_>, is_refused: bool) -> Words<'static> {
         let told = self.of_person(deed).or_else(|| self.of_access(deed)).or_else(|| self.of_app(deed));
-        let told = told.or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
+        let told =
+            told.or_else(|| self.of_names(deed)).or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
         let [done, refused] = told.unwrap_or_else(|| {
             let thing = Words::of(&format!("{} {}", deed.action, deed.subject));
             [self.text.actions.saved(&thing), self.text.refusals.saved(&thing)]
@@ -304,12 +306,13 @@ impl Teller<'_> {
         let is_named = deed.actor.starts_with("anonymous ") && !deed.subject.is_empty();
         let is_proven = deed.opened_session || BY_SUBJECT.contains(&deed.action);
         let app = || self.view.get::<Client>(deed.subject).filter(|_| !deed.opened_session);
-        (is_named && is_proven).then(|| app().map_or(deed.subject, |app| &app.name).to_owned())
+        (is_named && is_proven).then(|| app().map_or(self.view.user_name(deed.subject), |app| &app.name).to_owned())
     }
 
     fn actor(&self, actor: &str) -> String {
         match actor.split_once(' ') {
-            Some(("user" | "node", name)) => name.to_owned(),
+            Some(("user", name)) => self.view.user_name(name).to_owned(),
+            Some(("node", name)) => name.to_owned(),
             Some(("client", id)) => self.view.get::<Client>(id).map_or(id, |client| &client.name).to_owned(),
             Some(("anonymous", place)) => place.trim_start_matches("at ").to_owned(),
             None if actor == "operator" => self.text.trail.operator().plain(),
@@ -332,8 +335,10 @@ impl Teller<'_> {
                 Some(client) => link("/ui/apps/", id, &client.name),
                 None => Words::of(id),
             },
-            Some(("users", id)) if self.view.user(id).is_some() => link("/ui/people/", id, id),
-            Some(("groups", id)) if self.view.get::<Group>(id).is_some() => link("/ui/groups/", id, id),
+            Some(("users", id)) if self.view.user(id).is_some() => link("/ui/people/", id, self.view.user_name(id)),
+            Some(("groups", id)) if self.view.get::<Group>(id).is_some() => {
+                link("/ui/groups/", id, self.view.group_name(id))
+            }
             Some(("scopes", id)) if self.view.get::<Scope>(id).is_some() => link("/ui/advanced?scope=", id, id),
             Some(("users" | "groups" | "scopes" | "memberships", id)) => Words::of(id),
             Some(_) => Words::of(name),
