@@ -151,6 +151,8 @@ pub enum Mutant {
     MailedLinkOpensAdministrator,
     LinkSessionServed,
     NewAddressStaysVerified,
+    EmailLinkOutlivesCutoff,
+    EmailLinkReusable,
     SourceChangeKeepsLinks,
     SourceTakesAddress,
     LinkedAccountUpdatesProfile,
@@ -158,6 +160,11 @@ pub enum Mutant {
     PasswordPolicyIgnored,
     SecondFactorUnasked,
     AnyPasskeyIsTwoFactors,
+    // Renames.
+    RenameReachesAllApps,
+    ContestedAliasResolves,
+    AliasBeatsKey,
+    AliasInherited,
     // Concurrent changes to one account.
     LaterPasswordWins,
     LaterAddressWins,

@@ -177,7 +177,7 @@ impl Session {
     }
 
     /// Validates the session again: on the newest state it may have ended.
-    fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
+    pub(super) fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         let is_open = session::flaw(on.state, self, on.now.wall).is_none()
             && on.state.user(&self.user).is_some_and(|user| user.sub == self.sub && !user.is_disabled);
         let may = is_open && !self.is_only_for_link() && self.may_change(on.state, on.now.wall);

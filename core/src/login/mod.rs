@@ -10,6 +10,7 @@ mod form_secret;
 mod link;
 mod listing;
 pub mod operator;
+mod own_profile;
 mod passkey;
 mod password;
 mod password_rules;
@@ -41,6 +42,10 @@ pub use link::{
     MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,
 };
 pub use listing::ListSession;
+pub use own_profile::{
+    CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
+    RequestEmailChange, SetDisplayName,
+};
 pub use passkey::{AskForPasskey, LogInWithPasskey};
 pub use password::{LogIn, LoggedIn, LoginFault};
 pub use password_rules::{Weakness, check_password};

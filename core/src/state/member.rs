@@ -11,11 +11,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::access::{AppDenial, AppRule};
+use super::alias::{Alias, AliasOwner};
 use super::api_token::ApiToken;
 use super::app_logo::AppLogo;
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
 use super::consent::Consent;
+use super::email_change::EmailChange;
 use super::exchange::ExchangeRule;
 use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::factor_resets::{Enrolments, FactorResets};
@@ -57,6 +59,9 @@ pub const TABLE: &[Kind] = &[
     held::<Origin>(),
     held::<ApiToken>(),
     denials(status::API_TOKENS, "api_token_statuses"),
+    held::<Alias>(),
+    held::<AliasOwner>(),
+    held::<EmailChange>(),
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),

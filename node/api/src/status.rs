@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::names::NameConflict;
 use crate::readiness::{Condition, Readiness};
 
 /// The status of the responding node and its peers.
@@ -19,6 +20,9 @@ pub struct ClusterStatus {
     /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict` or `settings_unsupported`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,
+    /// The first 100 names that were given to two users or two groups concurrently.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub name_conflicts: Vec<NameConflict>,
 }
 
 /// The status of one node.

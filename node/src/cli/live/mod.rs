@@ -16,6 +16,7 @@ mod keys;
 mod logo;
 mod mail;
 pub(super) mod members;
+mod names;
 mod plain;
 mod reach;
 mod recipes;

@@ -8,6 +8,7 @@ use clap::builder::styling::{AnsiColor, Style};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use symbolon_api::health::{Health, Severity};
+use symbolon_api::names::NameConflict;
 use symbolon_api::readiness::{Condition, Readiness};
 use symbolon_api::statistics::Statistics;
 use symbolon_api::status::ClusterStatus;
@@ -65,7 +66,7 @@ impl StatusArgs {
     pub(super) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
         let (mut has_warned, mut reported) = (false, Vec::new());
         loop {
-            let (rows, warning, of_settings) = look(node).await?;
+            let (rows, warning, of_settings, conflicts) = look(node).await?;
             if self.watch && !node.json {
                 crate::cli::print("\x1b[2J\x1b[H")?;
             }
@@ -87,6 +88,7 @@ impl StatusArgs {
                 of_settings.iter().for_each(|detail| eprintln!("symbolon: warning: {detail}"));
                 reported = of_settings;
             }
+            super::names::warn_of_conflicts(&conflicts);
             if !self.watch {
                 return Ok(());
             }
@@ -177,7 +179,9 @@ fn status_text(report: &Report) -> String {
 }
 
 /// The rows, the warning about the issuer URL, and the warnings about the cluster-wide settings.
-async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>, Vec<String>), Failure> {
+async fn look(
+    node: &RemoteNode,
+) -> Result<(Vec<Row>, Option<IssuerWarning>, Vec<String>, Vec<NameConflict>), Failure> {
     let status: ClusterStatus = node.get("/api/admin/status").await?;
     let warning = IssuerWarning::from_status(&status).filter(|warning| warning.has_peers);
     let mut rows = Vec::new();
@@ -213,7 +217,12 @@ async fn look(node: &RemoteNode) -> Result<(Vec<Row>, Option<IssuerWarning>, Vec
         });
     }
     rows.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok((rows, warning, status.warnings.iter().map(|warning| show::printable(&warning.detail)).collect()))
+    Ok((
+        rows,
+        warning,
+        status.warnings.iter().map(|warning| show::printable(&warning.detail)).collect(),
+        status.name_conflicts,
+    ))
 }
 
 /// Whether another node reports the same state digest as the queried node.

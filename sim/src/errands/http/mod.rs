@@ -14,6 +14,7 @@ mod enrolment;
 mod flows;
 mod guessing;
 mod mail;
+mod names;
 mod oauth;
 mod page;
 mod responses;

@@ -3,6 +3,7 @@
 
 pub(super) mod enrolment;
 mod form;
+pub(super) mod profile;
 pub(super) mod ways_in;
 
 use std::net::SocketAddr;
@@ -34,6 +35,7 @@ use time::Month;
 use zeroize::Zeroizing;
 
 use self::form::AccountForm;
+use self::profile::ProfileSection;
 use super::pages::{Pages, Site};
 use super::{ApiError, App};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
@@ -54,6 +56,7 @@ use crate::i18n::{Texts, Words};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/account", get(show))
+        .merge(profile::routes())
         .route("/ui/account/sign-out", post(sign_out_everywhere))
         .route("/ui/account/sessions/end", post(end_session))
         .route("/ui/account/apps/remove", post(remove_app))
@@ -78,6 +81,7 @@ struct AccountPage<'a> {
     /// The display name, or the login name if there is none.
     name: String,
     email: Option<String>,
+    profile: ProfileSection<'a>,
     /// Administrators get a link to the console.
     is_admin: bool,
     /// The confirmation of a change that was just made.
@@ -291,8 +295,9 @@ impl Person {
         render(&AccountPage {
             site: self.app.site(),
             user,
-            name: profile.name.unwrap_or_else(|| user.clone()),
+            name: profile.name.unwrap_or_else(|| view.user_name(user).to_owned()),
             email: profile.email,
+            profile: ProfileSection::of(&self.app, &view, user),
             is_admin: view.is_admin(user),
             done: value("done").and_then(|what| done(&self.app, what)),
             problem,
@@ -384,7 +389,7 @@ fn done<'a>(app: &'a Pages, what: &str) -> Option<Words<'a>> {
         "app-removed" => text.apps.removed(),
         "passkey-removed" => and_signed_out(text, text.passkeys.removed()),
         "account-removed" => and_signed_out(text, text.upstreams.removed()),
-        _ => return None,
+        _ => return profile::done(text, what),
     })
 }
 
@@ -509,7 +514,7 @@ async fn set_up_app(AccountForm(person, form): AccountForm) -> Result<Response, 
         Err(unavailable) => return Err(not_now(app, &unavailable.to_string())),
     };
     let (site, user) = (app.site(), &person.session.user);
-    let start = Some(AuthenticatorSecret::of(&site, user, &started));
+    let start = Some(AuthenticatorSecret::of(&site, &site.names.user(user), &started));
     let hidden = started.hidden.as_str();
     Ok(render(&AuthenticatorPage { site, user, start, hidden, request, is_enrolment: false, problem: None }))
 }

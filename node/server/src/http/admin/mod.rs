@@ -15,6 +15,7 @@ mod keys;
 mod logos;
 mod mail;
 mod members;
+mod names;
 pub(super) mod node_name;
 mod nodes;
 pub(super) mod operator;
@@ -67,6 +68,7 @@ pub(super) fn routes() -> Routes {
         .merge(users::routes())
         .merge(enrolment::routes())
         .merge(groups::routes())
+        .merge(names::routes())
         .merge(directory::routes())
         .merge(keys::routes())
         .merge(api_tokens::routes())

@@ -4,7 +4,7 @@
 use serde_json::Value;
 use symbolon_core::ask::{Actor, Context, Details, Outcome, Question};
 use symbolon_core::login::{AddPasskeyByLink, LogInWithPasskey, LoginFault, ShowSecondFactor, UseLink};
-use symbolon_core::state::{ApiToken, View};
+use symbolon_core::state::{ApiToken, Namespace, View};
 
 /// The actions, other than opening a session, in which an anonymous caller authenticates as the entry's subject.
 const AS_SUBJECT: [&str; 4] = [UseLink::NAME, AddPasskeyByLink::NAME, ShowSecondFactor::NAME, LogInWithPasskey::NAME];
@@ -47,7 +47,7 @@ pub(in crate::http) fn actor_filter(view: &View, actor: Option<String>) -> (Opti
         return (Some(token), None);
     }
     let user = actor.as_deref().and_then(|actor| match actor.strip_prefix("user ") {
-        Some(name) => Some(name.to_owned()),
+        Some(name) => Some(view.find_by_alias(Namespace::Users, name).unwrap_or(name).to_owned()),
         None if actor == Actor::Operator.to_string() => None,
         None => view.find_user(actor).map(|name| name.to_string()),
     });
@@ -59,6 +59,11 @@ fn token_actor(view: &View, actor: &str) -> Option<String> {
     let name = actor.strip_prefix("token ")?;
     let named = view.all::<ApiToken>("").filter(|(id, token)| ***id == *name || token.name == name);
     Some(view.token_access(named.max_by_key(|(_, token)| token.created)?.0)?.to_string())
+}
+
+/// The name under which the audit log records the user or the group with this alias.
+pub(in crate::http) fn key_of_alias(view: &View, typed: &str) -> Option<String> {
+    [Namespace::Users, Namespace::Groups].into_iter().find_map(|of| view.find_by_alias(of, typed)).map(str::to_owned)
 }
 
 /// Adds `authenticated_as` to the audit entries in which an anonymous caller proved to be a user.

@@ -263,7 +263,7 @@ async fn filled_page(
             logo: client.and_then(|client| crate::http::pages::app_logos::of_request(&view, client)),
             letter,
             request,
-            username,
+            username: if is_signed_in { view.user_name(username) } else { username },
             refuse,
             problem,
             upstreams,
