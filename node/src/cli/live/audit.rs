@@ -34,6 +34,9 @@ pub(in crate::cli) struct AuditArgs {
     /// Show only entries whose subject contains this text.
     #[arg(long)]
     subject: Option<String>,
+    /// Show only rejected requests, such as failed sign-ins.
+    #[arg(long)]
+    failures: bool,
     /// Show only entries since this time: a duration such as 30m, 24h or 7d, a date such as 2026-11-06, or a time
     /// such as 2026-11-06T08:30. Times are in UTC. A number without a unit means hours.
     #[arg(long, value_name = "TIME", value_parser = span::parse_since)]
@@ -88,6 +91,7 @@ impl AuditArgs {
             until: self.until_s.and_then(|seconds| i64::try_from(seconds).ok()),
             actor: self.actor.clone(),
             subject: self.subject.clone(),
+            failures: self.failures.then_some(true),
             // Older nodes do not link to a next page, so one more entry shows that the log continues.
             limit: Some((limit + 1).min(PAGE)),
             nodes,
@@ -103,6 +107,10 @@ impl AuditArgs {
             Err(Failure::Failed(why)) if why.contains("unknown field `nodes`") && self.node.is_none() => {
                 silent.push(warning("the other nodes", "this node runs an older version"));
                 fetch(&query_string(&AuditQuery { nodes: None, ..query })).await?
+            }
+            Err(Failure::Failed(why)) if self.failures && why.contains("unknown field `failures`") => {
+                let why = "this node runs an older version that does not support --failures: use an upgraded node";
+                return Err(Failure::Failed(why.into()));
             }
             reply => reply?,
         };

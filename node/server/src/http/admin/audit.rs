@@ -71,14 +71,17 @@ pub(super) async fn list(
         actor,
         proven,
         subject: query.subject.clone(),
+        failures: query.failures == Some(true),
         // One more entry shows whether the log continues.
         limit: limit + 1 + cursor.map_or(0, |cursor| cursor.seen),
         ..TrailRequest::default()
     };
-    let (mut log, is_cut) = read(&app, &query, wanted).await?;
+    let (mut log, is_cut, searched_since_ms) = read(&app, &query, wanted).await?;
     let cursor = cursor.unwrap_or(Cursor::START);
     cursor.skip(&mut log.lines);
-    let continues = is_cut || log.lines.len() > limit;
+    let has_more = is_cut || log.lines.len() > limit;
+    let unsearched = searched_since_ms.filter(|_| !has_more).map(|since_ms| Cursor { at_ms: since_ms - 1, seen: 0 });
+    let continues = has_more || unsearched.is_some();
     log.lines.truncate(limit);
     log.lines = name_users(log.lines);
     let next = match &query.nodes {
@@ -86,7 +89,7 @@ pub(super) async fn list(
         _ if limit == 0 => AuditQuery { limit: None, ..query },
         None => AuditQuery { before: log.lines.last().and_then(|line| line["id"].as_i64()), cursor: None, ..query },
         Some(_) => {
-            let Cursor { at_ms, seen } = cursor.after(&log.lines);
+            let Cursor { at_ms, seen } = unsearched.unwrap_or_else(|| cursor.after(&log.lines));
             AuditQuery { cursor: Some(format!("{at_ms}.{seen}")), ..query }
         }
     };
@@ -94,12 +97,17 @@ pub(super) async fn list(
     Ok(with_link(&log, log.next.as_deref()))
 }
 
-/// Reads the latest matching entries. Also returns whether a limit on the responses of nodes left out older ones.
-async fn read(app: &Arc<App>, query: &AuditQuery, wanted: TrailRequest) -> Result<(AuditLog<Value>, bool), ApiError> {
+/// Reads the latest matching entries. Also returns whether a limit on the responses of nodes left out older ones,
+/// and [`Trails::searched_since_ms`].
+async fn read(
+    app: &Arc<App>,
+    query: &AuditQuery,
+    wanted: TrailRequest,
+) -> Result<(AuditLog<Value>, bool, Option<i64>), ApiError> {
     let Some(nodes) = &query.nodes else {
         let lines = app.lines(Past { before: query.before, ..wanted.into() }).await;
         let lines = lines.map_err(|problem| ApiError::new(503, "unavailable", problem))?;
-        return Ok((AuditLog { lines, silent: None, next: None }, false));
+        return Ok((AuditLog { lines, silent: None, next: None }, false, None));
     };
     if query.before.is_some() {
         let why =
@@ -107,7 +115,7 @@ async fn read(app: &Arc<App>, query: &AuditQuery, wanted: TrailRequest) -> Resul
         return Err(ApiError::new(400, "invalid", why));
     }
     let wanted = TrailRequest { limit: wanted.limit.min(MAX_LINES), ..wanted };
-    let Trails { mut lines, silent, complete_since_ms } = match nodes.as_str() {
+    let Trails { mut lines, silent, complete_since_ms, searched_since_ms } = match nodes.as_str() {
         "all" => trails::all(app, wanted).await,
         name => {
             let none = || ApiError::new(404, "not_found", format!("node {name:?} does not exist"));
@@ -116,5 +124,5 @@ async fn read(app: &Arc<App>, query: &AuditQuery, wanted: TrailRequest) -> Resul
     };
     let is_cut = lines.len() >= MAX_LINES || complete_since_ms.is_some();
     lines.retain(|line| line["at_ms"].as_i64() >= complete_since_ms);
-    Ok((AuditLog { lines, silent: Some(silent), next: None }, is_cut))
+    Ok((AuditLog { lines, silent: Some(silent), next: None }, is_cut, searched_since_ms))
 }

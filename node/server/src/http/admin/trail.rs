@@ -15,7 +15,7 @@ use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::{Messages, message_record};
-use crate::runtime::ports::Past;
+use crate::runtime::ports::{Past, SUPPRESSED_REFUSALS};
 
 /// Lines about refusals in one burst, and the milliseconds after which there is room for one more.
 const REFUSALS: (u64, u64) = (100, 100);
@@ -146,7 +146,7 @@ impl App {
     fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, subject: String, why: &str) {
         if left_out > 0 {
             let line = AuditEntry {
-                action: "refusals".into(),
+                action: SUPPRESSED_REFUSALS.into(),
                 subject: format!("{left_out} more"),
                 ..AuditEntry::default()
             };

@@ -76,6 +76,8 @@ pub(super) struct AuditFilter {
     /// The last day to include.
     until: DateField,
     node: String,
+    /// Whether only rejected requests are shown.
+    failures: bool,
     limit: usize,
     pub(super) before: Option<AuditCursor>,
 }
@@ -134,7 +136,17 @@ impl AuditFilter {
         if since.first_ms().zip(until.first_ms()).is_some_and(|(since, until)| until < since) {
             until.problem = Some("the end date is before the start date".to_owned());
         }
-        AuditFilter { subject: word("q"), who: word("who"), since, until, node: word("node"), limit, before }
+        let failures = !matches!(word("failures").as_str(), "" | "false");
+        AuditFilter {
+            subject: word("q"),
+            who: word("who"),
+            since,
+            until,
+            node: word("node"),
+            failures,
+            limit,
+            before,
+        }
     }
 
     /// The first problem with the filter's dates, in English.
@@ -184,6 +196,7 @@ impl AuditFilter {
             also: some(&self.subject).filter(|typed| *typed != subject),
             acting: view.user(&subject).map(|_| format!("user {subject}")),
             subject: some(&subject),
+            failures: self.failures,
             limit: self.asked(),
             ..TrailRequest::default()
         }
@@ -194,8 +207,9 @@ impl AuditFilter {
         (self.limit + self.before.map_or(0, |before| before.seen)).min(MAX_LINES)
     }
 
-    /// Drops the lines that earlier pages showed. Returns the cursor of the next page, if this page is full.
-    pub(super) fn turn(&self, lines: &mut Vec<Value>) -> Option<AuditCursor> {
+    /// Drops the lines that earlier pages showed. Returns the cursor of the next page, if this page is full or the
+    /// search was [interrupted](Trails::searched_since_ms).
+    pub(super) fn turn(&self, lines: &mut Vec<Value>, searched_since_ms: Option<i64>) -> Option<AuditCursor> {
         let is_full = lines.len() >= self.asked();
         let last = lines.last().and_then(|line| line["at_ms"].as_i64()).filter(|_| is_full);
         let of_last = lines.iter().filter(|line| line["at_ms"].as_i64() == last).count();
@@ -204,19 +218,22 @@ impl AuditFilter {
             .before
             .map_or(0, |before| lines.iter().take(before.seen).take_while(|line| at(line, before)).count());
         lines.drain(..seen);
-        last.map(|at_ms| AuditCursor { at_ms, seen: of_last })
+        let unsearched = searched_since_ms.map(|since_ms| AuditCursor { at_ms: since_ms - 1, seen: 0 });
+        last.map(|at_ms| AuditCursor { at_ms, seen: of_last }).or(unsearched)
     }
 
     /// The query string for this filter, from a cursor on.
     fn page(&self, before: Option<AuditCursor>) -> String {
         let before = before.map(|AuditCursor { at_ms, seen }| format!("{at_ms}.{seen}")).unwrap_or_default();
         let lines = if self.limit == LINES { String::new() } else { self.limit.to_string() };
+        let failures = if self.failures { "true".to_owned() } else { String::new() };
         let pairs = [
             ("q", &self.subject),
             ("who", &self.who),
             ("since", &self.since.typed),
             ("until", &self.until.typed),
             ("node", &self.node),
+            ("failures", &failures),
             ("lines", &lines),
             ("before", &before),
         ];
@@ -258,8 +275,9 @@ async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -
         Some(_) => (StatusCode::BAD_REQUEST, None),
         None => (StatusCode::OK, sought.find(&console).await),
     };
-    let (mut told, silent) = trails.map(|trails| (trails.lines, trails.silent)).unwrap_or_default();
-    let older = sought.turn(&mut told).map(|place| sought.page(Some(place)));
+    let (mut told, silent, searched_since_ms) =
+        trails.map(|trails| (trails.lines, trails.silent, trails.searched_since_ms)).unwrap_or_default();
+    let older = sought.turn(&mut told, searched_since_ms).map(|place| sought.page(Some(place)));
     let frame = console.frame(Here::Audit, "");
     let teller = Teller { view: &view, text: &app.text, root: &frame.root };
     let mut days: Vec<Day> = Vec::new();

@@ -79,12 +79,12 @@ impl Steps for Export {
         let sought = self.sought.take()?;
         let mut text = if self.has_begun { String::new() } else { self.head() };
         self.has_begun = true;
-        let mut lines = Vec::new();
+        let (mut lines, mut searched_since_ms) = (Vec::new(), None);
         if let Some(trails) = sought.find(&self.console).await {
-            lines = trails.lines;
+            (lines, searched_since_ms) = (trails.lines, trails.searched_since_ms);
             self.silent.extend(trails.silent.iter().map(|node| node.name.clone()));
         }
-        let older = sought.turn(&mut lines);
+        let older = sought.turn(&mut lines, searched_since_ms);
         lines.iter().for_each(|line| text += &self.row(line));
         match older {
             Some(place) => {

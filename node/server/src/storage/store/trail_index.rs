@@ -30,6 +30,7 @@ struct BlockSummary {
     latest_ms: i64,
     has_own_lines: bool,
     has_lines_of_peers: bool,
+    has_failures: bool,
 }
 
 struct BloomFilter(Box<[u64; FILTER_WORDS]>);
@@ -58,6 +59,7 @@ impl BlockSummary {
             latest_ms: i64::MIN,
             has_own_lines: false,
             has_lines_of_peers: false,
+            has_failures: false,
         };
         let mut statement = connection.prepare_cached("SELECT at_ms, line FROM audit WHERE id >= ?1 AND id < ?2")?;
         let mut rows = statement.query([start, start + BLOCK_LINES])?;
@@ -72,12 +74,14 @@ impl BlockSummary {
         self.latest_ms = self.latest_ms.max(at_ms);
         self.has_own_lines |= line.node.is_none();
         self.has_lines_of_peers |= line.node.is_some();
+        self.has_failures |= line.is_failure();
         self.filter.insert(line.actor.as_bytes());
         line.topics().flat_map(grams).for_each(|gram| self.filter.insert(gram));
     }
 
     fn may_match(&self, past: &Past) -> bool {
-        let Past { before: _, since_ms, until_ms, actor, subject, also, acting, proven, authors, limit: _ } = past;
+        let Past { before: _, since_ms, until_ms, actor, subject, also, acting, proven, failures, authors, limit: _ } =
+            past;
         let in_subject = |text: &str| grams(text).all(|gram| self.filter.may_contain(gram));
         let is_early_enough = until_ms.is_none_or(|until| self.earliest_ms <= until);
         let has_authors = match authors {
@@ -89,6 +93,7 @@ impl BlockSummary {
         let has_actor =
             |actor: &str| self.filter.may_contain(actor.as_bytes()) || proven.as_deref().is_some_and(in_subject);
         has_authors
+            && (!failures || self.has_failures)
             && self.latest_ms >= *since_ms
             && actor.as_deref().is_none_or(has_actor)
             && (subject.is_none()

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::runtime::ports::{Authors, BY_SUBJECT, Past};
+use crate::runtime::ports::{Authors, BY_SUBJECT, Past, SUPPRESSED_REFUSALS};
 
 /// A line of the audit trail, borrowed from its JSON.
 #[derive(Default, Deserialize)]
@@ -38,14 +38,20 @@ impl SearchedLine<'_> {
 
     /// The names that the line is about: its subject, and the groups with which a new user begins.
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
-        let entries = self.entries.iter().filter(|_| self.action == "add_user");
+        let entries = self.entries.iter().filter(|_| matches!(&*self.action, "add_user" | "use_invitation"));
         let groups = entries.filter_map(|Entry(entry)| entry.strip_prefix("memberships/"));
         [&*self.subject].into_iter().chain(groups)
     }
 
+    /// Whether the line is a rejected request, or counts rejected requests that were not recorded.
+    pub(super) fn is_failure(&self) -> bool {
+        self.refused.is_some() || self.action == SUPPRESSED_REFUSALS
+    }
+
     /// Whether a search wants this line, which was stored at `at_ms`. Numbers of lines are left to the caller.
     pub(super) fn matches(&self, at_ms: i64, past: &Past) -> bool {
-        let Past { before: _, since_ms, until_ms, actor, subject, also, acting, proven, authors, limit: _ } = past;
+        let Past { before: _, since_ms, until_ms, actor, subject, also, acting, proven, failures, authors, limit: _ } =
+            past;
         let (is_of_authors, made_ms) = match authors {
             Authors::All => (true, at_ms),
             Authors::This => (self.node.is_none(), at_ms),
@@ -55,6 +61,7 @@ impl SearchedLine<'_> {
         };
         let is_about = |text: &String| self.topics().any(|topic| topic.contains(text));
         is_of_authors
+            && (!failures || self.is_failure())
             && at_ms >= *since_ms
             && until_ms.is_none_or(|until| made_ms <= until)
             && actor.as_ref().is_none_or(|actor| {
