@@ -37,11 +37,12 @@ struct NewPage<'a> {
     problem: FormProblem,
 }
 
-struct Choice<'a> {
-    name: &'a str,
-    is_chosen: bool,
+/// A checkbox for a group.
+pub(super) struct Choice<'a> {
+    pub(super) name: &'a str,
+    pub(super) is_chosen: bool,
     /// What the group gives its members, in a few words; empty if nothing is known.
-    gives: String,
+    pub(super) gives: String,
 }
 
 /// What was filled in.
@@ -86,17 +87,19 @@ pub(super) async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<R
 }
 
 fn page<'a>(console: &Console, view: &'a View, typed: InvitationForm, problem: FormProblem) -> NewPage<'a> {
-    let opened = apps_by_group(view);
-    let choice = |name: &'a str| Choice {
-        name,
-        is_chosen: typed.groups.contains(name),
-        gives: gives(console, view, name, &opened),
-    };
-    let groups = view.all::<Group>("").take(PROPOSED_GROUPS).map(|(name, _)| choice(name)).collect();
+    let groups = choices(console, view, &typed.groups);
     let has_mail = console.app.mailer.is_there();
     let frame = console.frame(Here::People, "");
     let address_page = is_loopback(&view.config.issuer).then(|| frame.at(address::PAGE));
     NewPage { frame, typed, groups, has_mail, address_page, problem }
+}
+
+/// The groups that a form offers for new users.
+pub(super) fn choices<'a>(console: &Console, view: &'a View, chosen: &BTreeSet<String>) -> Vec<Choice<'a>> {
+    let opened = apps_by_group(view);
+    let choice =
+        |name: &'a str| Choice { name, is_chosen: chosen.contains(name), gives: gives(console, view, name, &opened) };
+    view.all::<Group>("").take(PROPOSED_GROUPS).map(|(name, _)| choice(name)).collect()
 }
 
 /// The names of the first apps that each group opens.

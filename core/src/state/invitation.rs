@@ -1,0 +1,258 @@
+//! Reusable invitations, with which visitors create their own accounts.
+//!
+//! An invitation is written once. Each use and the revocation are cells of their own, so a merge loses none of them.
+//! An invitation expires before any cutoff that was written during its lifetime, so it can depend on cutoffs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use data_encoding::HEXLOWER;
+use minicbor::bytes::ByteVec;
+use minicbor::{Decode, Encode};
+use sha2::{Digest, Sha256};
+
+use super::text::{check_name, check_text};
+use super::{Collection, Group, KnownCutoffs, Member, Names, Sub, Subject, View, status};
+use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::time::Wall;
+
+/// The length of the prefix of the secret's hash that identifies an invitation.
+const ID_BYTES: usize = 8;
+const MAX_DESCRIPTION_BYTES: usize = 200;
+
+/// A reusable invitation. Its cell is named by [`UserInvitation::id_of`].
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct UserInvitation {
+    /// The SHA-256 of the secret in the link.
+    #[n(0)]
+    #[cbor(with = "minicbor::bytes")]
+    pub hash: [u8; 32],
+    /// A note for administrators; may be empty.
+    #[n(1)]
+    pub description: String,
+    /// When it was created.
+    #[n(2)]
+    pub created: Wall,
+    /// When it expires.
+    #[n(3)]
+    pub expires: Wall,
+    /// The number of accounts that it may create.
+    #[n(4)]
+    pub max_uses: u32,
+    /// The groups of new users, each with its known cutoffs in the encoding of [`Names`].
+    #[n(5)]
+    pub groups: BTreeMap<String, ByteVec>,
+    /// The known cutoffs of [`Subject::Everybody`].
+    #[n(6)]
+    pub cutoffs: ByteVec,
+    /// The administrator who created it; `None` for the operator.
+    #[n(7)]
+    pub creator: Option<InvitationCreator>,
+}
+
+/// The administrator on whose account and role an invitation depends.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct InvitationCreator {
+    /// The login name.
+    #[n(0)]
+    pub user: String,
+    /// The subject identifier.
+    #[n(1)]
+    pub sub: Sub,
+    /// The user's known cutoffs, in the encoding of [`Names`].
+    #[n(2)]
+    pub cutoffs: ByteVec,
+    /// The writes that made the user an administrator, in the same encoding.
+    #[n(3)]
+    pub role: ByteVec,
+}
+
+/// An account that was created with an invitation. It still counts after the user is deleted.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct InvitationUse {
+    /// The login name.
+    #[n(0)]
+    pub user: String,
+    /// The subject identifier.
+    #[n(1)]
+    pub sub: Sub,
+    /// When the account was created.
+    #[n(2)]
+    pub at: Wall,
+}
+
+/// Whether an invitation can be used, and if not, why.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InvitationStatus {
+    /// It can be used.
+    Open,
+    /// An administrator revoked it.
+    Revoked,
+    /// It has no uses left.
+    UsedUp,
+    /// Its lifetime is over.
+    Expired,
+    /// Something on which it depends has changed, such as its creator's role.
+    Invalidated,
+}
+
+impl InvitationStatus {
+    /// The stable name in responses.
+    pub fn name(self) -> &'static str {
+        match self {
+            InvitationStatus::Open => "open",
+            InvitationStatus::Revoked => "revoked",
+            InvitationStatus::UsedUp => "used_up",
+            InvitationStatus::Expired => "expired",
+            InvitationStatus::Invalidated => "invalidated",
+        }
+    }
+}
+
+impl UserInvitation {
+    /// The value of [`UserInvitation::hash`] for a secret.
+    pub fn hash_of(secret: &str) -> [u8; 32] {
+        Sha256::digest(secret).into()
+    }
+
+    /// The ID of the invitation with this secret. It does not reveal the secret.
+    pub fn id_of(secret: &str) -> String {
+        HEXLOWER.encode(&UserInvitation::hash_of(secret)[..ID_BYTES])
+    }
+
+    /// By how many accounts this number of uses exceeds the limit. Only concurrent uses can cause an excess.
+    pub fn excess(&self, uses: usize) -> usize {
+        uses.saturating_sub(self.max_uses as usize)
+    }
+}
+
+impl InvitationUse {
+    /// The ID of the cell that records this user's use of an invitation.
+    pub(crate) fn id(state: &View, invitation: &str, sub: Sub) -> String {
+        match mutants::on(Mutant::InvitationUsesLostInMerge) {
+            true => format!("{invitation}/{}", state.invitation_use_ids(invitation).count()),
+            false => format!("{invitation}/{sub}"),
+        }
+    }
+}
+
+impl Member for UserInvitation {
+    const COLLECTION: Collection = Collection(44);
+    const NAME: &'static str = "invitations";
+
+    fn check(&self) -> Result<(), Invalid> {
+        check_text("description", &self.description, MAX_DESCRIPTION_BYTES)?;
+        if !(1..=MAX_INVITATION_USES).contains(&self.max_uses) {
+            return Err(Invalid::new(
+                "max_uses",
+                format!("an invitation must allow 1 to {MAX_INVITATION_USES} uses"),
+            ));
+        }
+        if self.groups.len() > MAX_INVITATION_GROUPS {
+            return Err(Invalid::new("groups", format!("must list at most {MAX_INVITATION_GROUPS} groups")));
+        }
+        self.groups.keys().try_for_each(|group| check_name("groups", group))
+    }
+}
+
+impl Member for InvitationUse {
+    const COLLECTION: Collection = Collection(45);
+    const NAME: &'static str = "invitation_uses";
+
+    fn check(&self) -> Result<(), Invalid> {
+        check_name("user", &self.user)
+    }
+}
+
+impl View {
+    /// The invitation with this secret and its ID, whatever its status.
+    pub fn find_invitation(&self, secret: &str) -> Option<(String, &UserInvitation)> {
+        let id = UserInvitation::id_of(secret);
+        let invitation = self.get::<UserInvitation>(&id)?;
+        (invitation.hash == UserInvitation::hash_of(secret)).then_some((id, invitation))
+    }
+
+    /// The status of an invitation, according to the changes that this node has received.
+    pub fn invitation_status(&self, id: &str, invitation: &UserInvitation, now: Wall) -> InvitationStatus {
+        let is_used_up = || self.invitation_use_ids(id).count() >= invitation.max_uses as usize;
+        if self.is_denied(status::INVITATIONS, id) && !mutants::on(Mutant::InvitationOutlivesRevocation) {
+            InvitationStatus::Revoked
+        } else if is_used_up() && !mutants::on(Mutant::InvitationLimitIgnored) {
+            InvitationStatus::UsedUp
+        } else if self.has_expired(invitation.expires, now) {
+            InvitationStatus::Expired
+        } else if self.is_cut_off_since(Subject::Everybody, &invitation.cutoffs)
+            || invitation.creator.as_ref().is_some_and(|creator| !self.is_still_administrator(creator))
+        {
+            InvitationStatus::Invalidated
+        } else {
+            InvitationStatus::Open
+        }
+    }
+
+    /// The accounts that were created with an invitation, oldest first.
+    pub fn invitation_uses(&self, id: &str) -> Vec<&InvitationUse> {
+        let mut uses: Vec<&InvitationUse> = self.invitation_use_ids(id).filter_map(|id| self.get(id)).collect();
+        uses.sort_by_key(|one| one.at);
+        uses
+    }
+
+    /// The preset groups that a new user receives now. A group is omitted if it was deleted after the invitation was
+    /// created, even if its name is in use again, or if it now grants a role.
+    pub fn invitation_groups(&self, invitation: &UserInvitation) -> BTreeSet<String> {
+        let is_granted = |(group, known): &(&String, &ByteVec)| {
+            let was_deleted = self.is_cut_off_since(Subject::Group(group), known)
+                && !mutants::on(Mutant::InvitationGrantsRecreatedGroup);
+            self.get::<Group>(group).is_some() && !was_deleted && self.may_preset_group(group)
+        };
+        invitation.groups.iter().filter(is_granted).map(|(group, _)| group.clone()).collect()
+    }
+
+    /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
+    pub fn may_preset_group(&self, group: &str) -> bool {
+        let grants_role = group == self.config.admin_group || group == self.config.helper_group;
+        !grants_role || mutants::on(Mutant::InvitationGrantsRole)
+    }
+
+    /// The IDs of the cells that record an invitation's uses.
+    pub(crate) fn invitation_use_ids<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+        let prefix = format!("{id}/");
+        self.ids(InvitationUse::COLLECTION, &prefix).map(|id| &**id).take_while(move |id| id.starts_with(&prefix))
+    }
+
+    /// The dependencies of an invitation that this user creates now. `None` unless the user is an active administrator.
+    pub(crate) fn invitation_creator(&self, user: &str) -> Option<InvitationCreator> {
+        let sub = self.user(user).filter(|known| !known.is_disabled && self.is_admin(user))?.sub;
+        let mut role = Names::default();
+        for dot in self.membership_writes(user, &self.config.admin_group) {
+            role.0.raise(dot.replica, dot.seq);
+        }
+        let cutoffs = self.encoded_cutoffs(Subject::User(user));
+        Some(InvitationCreator { user: user.to_owned(), sub, cutoffs, role: role.to_bytes().into() })
+    }
+
+    /// The known cutoffs of a subject, as an invitation stores them.
+    pub(crate) fn encoded_cutoffs(&self, subject: Subject<'_>) -> ByteVec {
+        self.cutoffs(&[subject]).0.first().map(Names::to_bytes).unwrap_or_default().into()
+    }
+
+    fn is_cut_off_since(&self, subject: Subject<'_>, known: &[u8]) -> bool {
+        self.voids(&[subject], &KnownCutoffs(vec![Names::from_bytes(known).unwrap_or_default()]))
+    }
+
+    /// Whether the creator has been an active administrator without interruption, and their sessions were not revoked.
+    fn is_still_administrator(&self, InvitationCreator { user, sub, cutoffs, role }: &InvitationCreator) -> bool {
+        let role = Names::from_bytes(role).unwrap_or_default();
+        let mut writes = self.membership_writes(user, &self.config.admin_group);
+        let kept_role =
+            writes.any(|dot| role.0.get(dot.replica) == dot.seq) || mutants::on(Mutant::InvitationOutlivesRole);
+        let is_cut_off =
+            self.is_cut_off_since(Subject::User(user), cutoffs) && !mutants::on(Mutant::InvitationOutlivesDisabling);
+        let is_active = self.user(user).is_some_and(|known| known.sub == *sub && !known.is_disabled);
+        is_active && self.is_admin(user) && kept_role && !is_cut_off
+    }
+}

@@ -1,0 +1,92 @@
+//! Reusable invitation links: creating, listing and revoking them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_api::invitations::{CreatedInvitation, InvitationBody, InvitationResponse, JoinedUser};
+use symbolon_core::admin::{CreateInvitation, NewInvitation, RevokeInvitation};
+use symbolon_core::state::{InvitationUse, UserInvitation, View};
+use symbolon_core::time::Wall;
+
+use super::page::Page;
+use super::{Admin, change, not_found, receipt_alone, with_receipt};
+use crate::http::middleware::error::no_store;
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::{ApiError, App};
+
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/invitations", get(list).post(create))
+        .route("/api/admin/invitations/{id}", get(show).delete(revoke))
+}
+
+/// An invitation as the API and the console show it.
+pub(in crate::http) fn describe(view: &View, id: &str, invitation: &UserInvitation, now: Wall) -> InvitationResponse {
+    let joined = |one: &InvitationUse| JoinedUser {
+        username: one.user.clone(),
+        sub: one.sub.to_string(),
+        joined: one.at.seconds(),
+        deleted: view.user(&one.user).is_none_or(|user| user.sub != one.sub),
+    };
+    let users: Vec<JoinedUser> = view.invitation_uses(id).into_iter().map(joined).collect();
+    let groups = view.invitation_groups(invitation);
+    InvitationResponse {
+        id: id.to_owned(),
+        description: invitation.description.clone(),
+        status: view.invitation_status(id, invitation, now).name().to_owned(),
+        created_by: invitation.creator.as_ref().map(|creator| creator.user.clone()),
+        created: invitation.created.seconds(),
+        expires: invitation.expires.seconds(),
+        dropped_groups: invitation.groups.keys().filter(|group| !groups.contains(*group)).cloned().collect(),
+        groups,
+        max_uses: invitation.max_uses,
+        uses: users.len(),
+        excess_uses: invitation.excess(users.len()),
+        users,
+    }
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
+    let (view, now) = (app.handle.view(), app.now());
+    let invitations = view.all::<UserInvitation>(&page.query.after);
+    page.respond("invitations", invitations.map(|(id, invitation)| describe(&view, id, invitation, now)))
+}
+
+async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
+    let view = app.handle.view();
+    let invitation = view.get::<UserInvitation>(&id).ok_or_else(|| not_found("invitation", &id))?;
+    Ok(to_json(describe(&view, &id, invitation, app.now())).into_response())
+}
+
+async fn create(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    Json(InvitationBody { description, expires_in_s, max_uses, groups }): Json<InvitationBody>,
+) -> Result<Response, ApiError> {
+    let (lifetime, max_uses) = (expires_in_s.map_or(DEFAULT_LIFETIME, Duration::from_secs), max_uses.unwrap_or(1));
+    let question = CreateInvitation { description, lifetime, max_uses, groups, creator: admin.0.clone() };
+    let (NewInvitation { id, link, expires }, receipt) = change(&app, admin, question, &wait).await?;
+    let created = CreatedInvitation { id, link: link.to_string(), expires: expires.seconds() };
+    let mut response = (StatusCode::CREATED, with_receipt(created, &receipt)).into_response();
+    no_store(response.headers_mut());
+    Ok(response)
+}
+
+async fn revoke(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(id): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    // Any node accepts the link, so wait briefly until the reachable ones have the revocation.
+    let ((), receipt) = change(&app, admin, RevokeInvitation { id }, &wait.or_soon()).await?;
+    Ok(receipt_alone(&receipt, &wait, None))
+}
