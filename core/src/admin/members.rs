@@ -5,11 +5,13 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use super::node_invitations::revoked_value;
 use super::{PeerInfo, PinPeer};
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::config::{Config, INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_STATEMENTS_AT_ONCE, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};
+use crate::mutants::{self, Mutant};
 use crate::state::{DataKey, EntryId, EntryKind, EntryValue, Roster, Statement, StatementKind, View};
 use crate::time::Wall;
 
@@ -92,7 +94,7 @@ pub fn welcoming(newcomer: NodeId, told: &str) -> Vec<u8> {
     [b"symbolon welcome v1\0", &newcomer.0[..], told.as_bytes()].concat()
 }
 
-fn name_of(invitation: &PublicPoint) -> [u8; 16] {
+pub(super) fn name_of(invitation: &PublicPoint) -> [u8; 16] {
     let hash = Sha256::digest(invitation);
     std::array::from_fn(|at| hash[at])
 }
@@ -193,14 +195,13 @@ impl Join {
 
     /// Whether an invitation is valid: a member made it within the last hour, and after the cluster key last expelled a
     /// node, since that node may have made invitations in advance. Accepting an unconfirmed database ends invitations too.
-    fn is_open(made: &EntryValue, name: [u8; 16], on: &Context<'_>) -> bool {
-        let (state, now) = (on.state, on.now.wall);
+    pub(super) fn is_open(made: &EntryValue, name: [u8; 16], (state, now): (&View, Wall), crypto: &Crypto) -> bool {
         let roster: &Roster = &state.roster;
         let Some(key) = roster.key() else { return false };
         let accepted = state.last_acceptance().unwrap_or_default();
         Statement::from_bytes(made.bytes()).is_some_and(|said| {
             let is_invitation =
-                said.word == StatementKind::Invites && said.subject == name && said.is_signed(on.crypto, key);
+                said.word == StatementKind::Invites && said.subject == name && said.is_signed(crypto, key);
             let is_by_member = said.author(key).is_some_and(|author| roster.is_member(author));
             let is_over = state.has_expired(said.made.after(INVITATION_TTL), now);
             let is_early = said.made > now.after(state.config.gossip.max_clock_drift);
@@ -234,7 +235,11 @@ impl Decision for Join {
                 Refusal::invalid("invitation", "the invitation is unknown or has expired: request a new one");
             return Err(Stop::Missing(state.newer(DataKey::Entry(entry)), unknown));
         };
-        if !Join::is_open(made, name, on) {
+        let revoked = revoked_value(made);
+        if revoked.is_some() && !mutants::on(Mutant::RevokedNodeInvitationAccepted) {
+            return refuse("an administrator has revoked the invitation: request a new one");
+        }
+        if !Join::is_open(revoked.as_ref().unwrap_or(made), name, (state, on.now.wall), on.crypto) {
             return refuse(
                 "the invitation has expired, or a node was expelled after it was created: request a new one",
             );

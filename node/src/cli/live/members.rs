@@ -20,7 +20,7 @@ use super::changed::Since;
 use super::issuer_warning::IssuerWarning;
 use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, change};
+use super::{WaitArgs, change, invitations};
 use crate::cli::{Failure, ask_password};
 use symbolon_server::cluster::cluster_file::ClusterFile;
 use symbolon_server::crypto::provider as crypto;
@@ -36,6 +36,15 @@ const AT_ONCE: usize = 16;
 pub(in crate::cli) enum NodeCommand {
     /// Create an invitation for `symbolon serve --join`. It admits one node, and expires after one hour.
     Invite,
+    /// List the node invitations that have not expired.
+    Invitations,
+    /// Revoke a node invitation that has not been used.
+    RevokeInvitation {
+        /// The invitation's ID, or the invitation itself.
+        invitation: String,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
     /// Create the cluster key on a node that was set up in the browser, without creating an invitation.
     ///
     /// Run it on the node's host. The first `symbolon node invite` also creates the key if there is none.
@@ -112,7 +121,7 @@ impl NodeCommand {
                     made = invite().await;
                 }
                 let mut made = made?;
-                let NodeInvitation { invitation } = made.decode()?;
+                let NodeInvitation { invitation, .. } = made.decode()?;
                 if let Some(key) = key.filter(|_| node.json) {
                     made.json["cluster_key"] = json!(&*key);
                 }
@@ -120,6 +129,10 @@ impl NodeCommand {
                     true => show::json(&made.json),
                     false => show::line(&invitation),
                 }
+            }
+            NodeCommand::Invitations => invitations::list_of_nodes(node).await,
+            NodeCommand::RevokeInvitation { invitation, wait } => {
+                invitations::revoke_of_node(node, &invitation, &wait).await
             }
             NodeCommand::CreateKey => create_key(node).await,
             NodeCommand::List if node.json => {

@@ -10,18 +10,23 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
 use serde::Serialize;
 use serde_json::Value;
-use symbolon_api::members::{Founding, LeaveResult, Member, MemberList, NodeInvitation, Statements};
-use symbolon_core::admin::{Departure, Found, Invite, Leave, TellRoster};
+use symbolon_api::members::{
+    Founding, LeaveResult, ListedNodeInvitation, Member, MemberList, NodeInvitation, NodeInvitationList, Statements,
+};
+use symbolon_core::admin::{
+    Departure, Found, Invite, Leave, ListedInvitation, RevokeNodeInvitation, TellRoster, node_invitations,
+};
 use symbolon_core::admission::{self, Standing};
 use symbolon_core::ask::{Actor, Receipt};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
 
-use super::{Admin, change, done, with_receipt};
-use crate::http::middleware::read::{Json, Params, Wait};
+use super::node_name::name_or_id;
+use super::{Admin, change, done, receipt_alone, with_receipt};
+use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, get, post};
+use crate::http::middleware::routing::{Routes, delete, get, post};
 use crate::http::peer::join;
 use crate::http::{ApiError, App};
 
@@ -30,6 +35,8 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/members", get(list))
         .route("/api/admin/members/found", post(found))
         .route("/api/admin/members/invite", post(invite))
+        .route("/api/admin/members/invitations", get(list_invitations))
+        .route("/api/admin/members/invitations/{id}", delete(revoke_invitation))
         .route("/api/admin/members/leave", post(leave))
         .route("/api/admin/members/statements", post(tell))
 }
@@ -67,8 +74,34 @@ async fn found(
 async fn invite(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
     // The new node may present its invitation to any member, so wait briefly until the others have received it.
     let (invitation, receipt) = change(&app, admin, Invite, &wait.or_soon()).await?;
-    let invitation = join::written(&app, &invitation);
-    Ok((StatusCode::CREATED, with_requested_receipt(NodeInvitation { invitation }, &receipt, &wait)).into_response())
+    let created =
+        NodeInvitation { invitation: join::written(&app, &invitation), id: Some(invitation.id(&app.crypto)) };
+    Ok((StatusCode::CREATED, with_requested_receipt(created, &receipt, &wait)).into_response())
+}
+
+async fn list_invitations(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {
+    let view = app.handle.view();
+    let name = |node: NodeId| name_or_id(&view, node).to_string();
+    let render = |ListedInvitation { id, inviter, expires, status, joined }| ListedNodeInvitation {
+        id,
+        created_on: name(inviter),
+        expires: expires.seconds(),
+        status: status.name().to_owned(),
+        joined: joined.into_iter().map(name).collect(),
+    };
+    let invitations = node_invitations(&view, app.now(), &app.crypto).into_iter().map(render).collect();
+    to_json(NodeInvitationList { invitations })
+}
+
+async fn revoke_invitation(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(id): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    // The new node contacts the inviting member, which may be another one, so wait briefly for the reachable peers.
+    let ((), receipt) = change(&app, admin, RevokeNodeInvitation { id }, &wait.or_soon()).await?;
+    Ok(receipt_alone(&receipt, &wait, None))
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin) -> axum::Json<Value> {

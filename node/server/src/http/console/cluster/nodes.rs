@@ -6,10 +6,10 @@ use askama::Template;
 use axum::extract::{Path, RawQuery};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use symbolon_core::admin::{Invite, open_invitations};
+use symbolon_core::admin::{Invite, RevokeNodeInvitation, node_invitations};
 use symbolon_core::admission;
 use symbolon_core::config::INVITATION_TTL;
-use symbolon_core::state::{NodeRecord, View};
+use symbolon_core::state::{InvitationStatus, NodeRecord, View};
 use symbolon_core::time::Wall;
 
 use super::draw::NodeRow;
@@ -24,7 +24,7 @@ use crate::http::console::held::{self, Held};
 use crate::http::console::{Console, parameter};
 use crate::http::login::people::{again, render, stop};
 use crate::http::middleware::read::Wait;
-use crate::http::middleware::routing::{Routes, get};
+use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::peer::join;
 use crate::i18n::{Texts, Words};
 use crate::setup::own_command::Installed;
@@ -33,6 +33,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/nodes", get(list))
         .route("/ui/nodes/invite", get(ask).post(invite))
+        .route("/ui/nodes/invitations/{id}/revoke", post(revoke))
         .route("/ui/nodes/{id}/expel", get(expel))
 }
 
@@ -48,8 +49,16 @@ struct NodesPage {
     advice: String,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
-    /// Who made each invitation that can still be used, and until when.
-    invitations: Vec<(Arc<str>, Words<'static>)>,
+    invitations: Vec<OpenInvitation>,
+    /// The members that joined with an invitation while another node revoked it.
+    joined_despite_revocation: Vec<Arc<str>>,
+}
+
+/// An invitation that can still be used.
+struct OpenInvitation {
+    id: String,
+    inviter: Arc<str>,
+    expires: Words<'static>,
 }
 
 /// A node with its gossip counters.
@@ -132,11 +141,26 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let (seen, nodes): (String, Vec<Counted>) = seen.unwrap_or_default();
     let former = former_members(&view, &app.text, &nodes, app.now());
     let advice = app.watch.drawn(app, &app.text).part("advice").to_owned();
-    let invitations = open_invitations(&view, app.now()).into_iter();
-    let invitations = invitations.map(|(by, until)| (name_or_id(&view, by), clock(&app.text, until))).collect();
+    let (mut invitations, mut joined_despite_revocation) = (Vec::new(), Vec::new());
+    for invitation in node_invitations(&view, app.now(), &app.crypto) {
+        if invitation.status == InvitationStatus::Open {
+            let (inviter, expires) = (name_or_id(&view, invitation.inviter), clock(&app.text, invitation.expires));
+            invitations.push(OpenInvitation { id: invitation.id, inviter, expires });
+        } else if invitation.status == InvitationStatus::Revoked {
+            let members = invitation.joined.into_iter().filter(|node| view.roster.is_member(*node));
+            joined_despite_revocation.extend(members.map(|node| name_or_id(&view, node)));
+        }
+    }
     let frame = console.frame(Here::Nodes, &query.unwrap_or_default());
     let issuer_node = issuer_url::single_point_of_failure(&view);
-    render(&NodesPage { frame, seen, nodes, former, advice, issuer_node, invitations })
+    render(&NodesPage { frame, seen, nodes, former, advice, issuer_node, invitations, joined_despite_revocation })
+}
+
+async fn revoke(console: Console, Path(id): Path<String>) -> Response {
+    match console.change(RevokeNodeInvitation { id }, &Wait::default().or_soon()).await {
+        Ok(((), receipt)) => console.done("/ui/nodes", "invitation-revoked", &receipt),
+        Err(error) => error.into_response(),
+    }
 }
 
 /// The former members that `symbolon status` also lists, except those that are already `shown`.
