@@ -1,5 +1,39 @@
 //! Planted bugs in invitations.
 
-use super::member::CatalogueEntry;
+use symbolon_core::mutants::Mutant::*;
 
-pub(super) const BUGS: &[CatalogueEntry] = &[];
+use super::member::Noticed::InWhole;
+use super::member::{CatalogueEntry, Directed, bug};
+use crate::worlds::quick::Planted::Core;
+
+const USED: &Directed = plan!("regressions/invitation-used-up");
+const ENDED: &Directed = plan!("regressions/invitation-ended");
+const SPLIT: &Directed = plan!("regressions/invitation-in-a-partition");
+const OF_NODE: &Directed = plan!("regressions/node-invitation-revoked");
+
+pub(super) const BUGS: &[CatalogueEntry] = &[
+    bug("invite-limit-ignored", Core(InvitationLimitIgnored), InWhole(USED))
+        .does("A reusable invitation creates more accounts than its limit allows.")
+        .breaks("guarantee: a node admits only the uses that an invitation has left"),
+    bug("invite-grants-role", Core(InvitationGrantsRole), InWhole(USED))
+        .does("An invitation can have the administrator or help desk group as a preset group.")
+        .breaks("guarantee: an invitation never creates an administrator or a help desk member"),
+    bug("invite-grants-recreated-group", Core(InvitationGrantsRecreatedGroup), InWhole(USED))
+        .does("An invitation grants a new group that has the name of a deleted preset group.")
+        .breaks("guarantee: a group that is created again starts without members"),
+    bug("invite-uses-lost", Core(InvitationUsesLostInMerge), InWhole(SPLIT))
+        .does("Concurrent uses of an invitation overwrite each other in the merge.")
+        .breaks("guarantee: after a partition, every use of an invitation counts and an excess is shown"),
+    bug("invite-outlives-revocation", Core(InvitationOutlivesRevocation), InWhole(ENDED))
+        .does("A revoked invitation link still creates accounts.")
+        .breaks("guarantee: a revocation is permanent"),
+    bug("invite-outlives-role", Core(InvitationOutlivesRole), InWhole(ENDED))
+        .does("An invitation works again when its demoted creator becomes an administrator again.")
+        .breaks("guarantee: an invitation ends with its creator's role"),
+    bug("invite-outlives-disabling", Core(InvitationOutlivesDisabling), InWhole(ENDED))
+        .does("An invitation works again when its disabled creator is enabled.")
+        .breaks("guarantee: enabling a user revives nothing"),
+    bug("revoked-invite-admits-node", Core(RevokedNodeInvitationAccepted), InWhole(OF_NODE))
+        .does("A node joins with an invitation that was revoked.")
+        .breaks("guarantee: every node that has received a revocation refuses the invitation"),
+];

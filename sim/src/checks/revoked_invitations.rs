@@ -1,0 +1,50 @@
+//! A node that has revoked a node invitation, or has received its revocation, admits no node with it. A revoked
+//! invitation is recognized as older builds recognize it: its entry is no longer a statement.
+
+use std::collections::BTreeMap;
+
+use symbolon_core::state::{EntryId, EntryKind, Statement};
+
+use super::{Check, Kinds, Log, Logged, Moment, Observation, Result, ensure};
+use crate::worlds::Call;
+
+#[derive(Default)]
+pub(super) struct RevokedInvitations {
+    /// When each node first published each revocation, by node and invitation ID.
+    published_ms: BTreeMap<(usize, String), u64>,
+}
+
+impl Check for RevokedInvitations {
+    fn watches(&self) -> Kinds {
+        Kinds::BOOTED | Kinds::PUBLISHED
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        let Observation::Published { after: view, .. } = observation else {
+            // The disk may have been lost or restored.
+            self.published_ms.retain(|(node, _), _| *node != moment.node);
+            return Ok(());
+        };
+        let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
+        for (entry, _) in view.entries.range(all) {
+            if view.entries.get(entry).is_some_and(|value| Statement::from_bytes(value.bytes()).is_none()) {
+                let id = format!("{:032x}", u128::from_be_bytes(entry.id));
+                self.published_ms.entry((moment.node, id)).or_insert(moment.at_ms);
+            }
+        }
+        Ok(())
+    }
+
+    fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
+        let Call::Join { name, invitation, .. } = &last.call else { return Ok(()) };
+        let revokes = |logged: &&Logged| matches!(&logged.call, Call::RevokeNodeInvitation(id) if id == invitation);
+        let acknowledged_ms = log.kept_by(last.node).filter(revokes).map(|logged| logged.at_ms);
+        let published_ms = self.published_ms.get(&(last.node, invitation.clone())).copied();
+        ensure!(
+            acknowledged_ms.chain(published_ms).all(|known_ms| known_ms >= last.asked_ms),
+            "{} admits {name} with an invitation whose revocation it has received",
+            moment.name()
+        );
+        Ok(())
+    }
+}

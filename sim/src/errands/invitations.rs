@@ -1,0 +1,202 @@
+//! Errands about reusable invitations: their limit, their preset groups, what ends them, and partitions. Each errand
+//! creates its own users and groups, so the ledger's accounts are not affected.
+
+use std::time::Duration;
+
+use symbolon_core::admin::{
+    CreateInvitation, DeleteGroup, DeleteUser, EditGroup, ReadInvitation, RevokeInvitation, SetDisabled,
+    SetMembership, UseInvitation,
+};
+use symbolon_core::ask::{Actor, Refusal};
+use symbolon_core::state::UserInvitation;
+use symbolon_core::testkit::USER;
+
+use super::accounts::new_user;
+use super::*;
+use crate::worlds::ADMINS;
+
+const PASSWORD: &str = "violet harbor quartz 41 lantern";
+
+#[derive(Clone)]
+struct Invitation {
+    id: String,
+    secret: String,
+}
+
+impl Invitation {
+    fn join_as(&self, username: &str) -> UseInvitation {
+        UseInvitation {
+            secret: self.secret.clone().into(),
+            username: username.to_owned(),
+            name: String::new(),
+            email: String::new(),
+            password: PASSWORD.to_owned().into(),
+        }
+    }
+
+    fn is_open(&self, probe: &Probe) -> bool {
+        probe.ask(ReadInvitation { secret: self.secret.clone().into() }).is_ok()
+    }
+
+    fn revocation(&self) -> RevokeInvitation {
+        RevokeInvitation { id: self.id.clone() }
+    }
+}
+
+fn creation(creator: &str, max_uses: u32, groups: &[&str]) -> CreateInvitation {
+    CreateInvitation {
+        description: String::new(),
+        lifetime: Duration::from_secs(DAY_S),
+        max_uses,
+        groups: groups.iter().map(|group| (*group).to_owned()).collect(),
+        creator: Actor::User(creator.to_owned()),
+    }
+}
+
+impl Caller {
+    /// Creates an invitation. `None` while a member runs a release without invitations.
+    async fn create_invitation(&self, question: CreateInvitation) -> Result<Option<Invitation>> {
+        let created = match self.replica.pose(question).await? {
+            Err(Refusal::Invalid(invalid)) if invalid.field == "nodes" => return Ok(None),
+            answer => answer.context("a valid invitation is rejected")?,
+        };
+        let secret = created.link.rsplit('/').next().unwrap_or_default().to_owned();
+        Ok(Some(Invitation { id: created.id, secret }))
+    }
+
+    async fn is_accepted(&self, question: UseInvitation) -> Result<bool> {
+        Ok(self.replica.pose(question).await?.is_ok())
+    }
+
+    /// The uses of an invitation and their excess, as administrators see them.
+    async fn listed_uses(&self, Invitation { id, .. }: &Invitation) -> Result<(usize, usize)> {
+        if let Some(node) = self.replica.http() {
+            return node.listed_uses(id).await;
+        }
+        let view = self.replica.view().context("the node is down")?;
+        let uses = view.invitation_uses(id).len();
+        Ok((uses, view.get::<UserInvitation>(id).context("an invitation is not listed")?.excess(uses)))
+    }
+
+    /// The groups of a user, as administrators see them.
+    async fn listed_groups(&self, user: &str) -> Result<Value> {
+        match self.replica.http() {
+            Some(node) => node.listed_groups(user).await,
+            None => Ok(self.replica.view().context("the node is down")?.groups_of(user).collect()),
+        }
+    }
+
+    pub async fn use_invitation(&mut self) -> Result<()> {
+        for group in [ADMINS, HELPERS] {
+            let answer = self.replica.pose(creation(USER, 1, &[group])).await?;
+            ensure!(answer.is_err(), "an invitation can grant the role of the group {group}");
+        }
+        let [group, first, second, third] =
+            ["cohort", "first", "second", "third"].map(|name| format!("{name}{}", self.ledger.errands));
+        self.ask(EditGroup { name: group.clone(), fields: json!({}) }).await?;
+        let Some(invitation) = self.create_invitation(creation(USER, 2, &[&group])).await? else { return Ok(()) };
+        let flawed = [
+            ("the name of another user", invitation.join_as(&self.name().to_uppercase())),
+            ("a short password", UseInvitation { password: "short".to_owned().into(), ..invitation.join_as(&first) }),
+            (
+                "another user's address",
+                UseInvitation { email: self.account().email.clone(), ..invitation.join_as(&first) },
+            ),
+        ];
+        for (flaw, question) in flawed {
+            ensure!(!self.is_accepted(question).await?, "an invitation creates an account with {flaw}");
+        }
+        let email = format!("{first}@example.org");
+        self.ask(UseInvitation { email: email.clone(), ..invitation.join_as(&first) }).await?;
+        ensure!(self.probe().log_in(&first, PASSWORD).is_some(), "an invited user cannot sign in");
+        ensure!(self.probe().log_in(email, PASSWORD).is_none(), "the address of an invited user counts as verified");
+        ensure!(self.listed_groups(&first).await? == json!([group]), "an invited user has the wrong groups");
+
+        self.ask(DeleteGroup { name: group.clone() }).await?;
+        self.ask(EditGroup { name: group.clone(), fields: json!({}) }).await?;
+        self.ask(invitation.join_as(&second)).await?;
+        ensure!(self.listed_groups(&second).await? == json!([]), "an invitation grants a group that was deleted");
+        self.ask(DeleteGroup { name: group }).await?;
+        self.ask(DeleteUser { name: first }).await?;
+        ensure!(
+            !self.is_accepted(invitation.join_as(&third)).await?,
+            "an invitation with two uses is used three times"
+        );
+
+        let by_operator = CreateInvitation { creator: Actor::Operator, ..creation(USER, 1, &[]) };
+        let Some(unused) = self.create_invitation(by_operator).await? else { return Ok(()) };
+        let credential = Credential::new("an invitation link".into(), move |probe, _| Ok(unused.is_open(probe)));
+        self.hold(credential.ends_with([Tie::Everything]).until(self.now_s() + DAY_S)).map(drop)
+    }
+
+    /// Ends an invitation in each way. Undoing the cause must not revive it.
+    pub async fn end_invitation(&mut self) -> Result<()> {
+        let name = format!("host{}", self.ledger.errands);
+        let administrator = || {
+            let mut user = new_user(&name, PASSWORD, json!({}));
+            user.groups.insert(ADMINS.into());
+            user
+        };
+        self.ask(administrator()).await?;
+        for cause in
+            ["it was revoked", "its creator was demoted", "its creator was disabled", "its creator was deleted"]
+        {
+            let Some(invitation) = self.create_invitation(creation(&name, 5, &[])).await? else { break };
+            ensure!(invitation.is_open(&self.probe()), "a new invitation is rejected");
+            for is_undone in [false, true] {
+                let (user, name) = (name.clone(), name.clone());
+                match (cause.rsplit(' ').next(), is_undone) {
+                    (Some("revoked"), _) => self.ask(invitation.revocation()).await?,
+                    (Some("demoted"), belongs) => {
+                        self.ask(SetMembership { user, group: ADMINS.into(), belongs }).await?
+                    }
+                    (Some("disabled"), _) => self.ask(SetDisabled { name, disabled: !is_undone }).await?,
+                    (_, false) => self.ask(DeleteUser { name }).await?,
+                    (_, true) => drop(self.ask(administrator()).await?),
+                }
+                let is_accepted = self.is_accepted(invitation.join_as(&format!("latecomer{}", self.ledger.errands)));
+                ensure!(!is_accepted.await?, "an invitation is accepted, although {cause}");
+            }
+        }
+        self.ask(DeleteUser { name }).await
+    }
+
+    /// Each side of a partition may admit the uses that remained when the sides separated. After the merge, every use
+    /// counts, none is accepted any more, and the excess is shown. A revocation wins over a concurrent use.
+    pub async fn split_invitation(&mut self) -> Result<()> {
+        const LIMIT: usize = 3;
+        if !self.replica.has_peer() {
+            return Ok(());
+        }
+        let Some(shared) = self.create_invitation(creation(USER, LIMIT as u32, &[])).await? else { return Ok(()) };
+        let Some(revoked) = self.create_invitation(creation(USER, 5, &[])).await? else { return Ok(()) };
+        let name = |side: &str, number: usize| format!("{side}{}-{number}", self.ledger.errands);
+        self.ask(shared.join_as(&name("early", 0))).await?;
+        self.replica.await_agreement().await;
+
+        self.replica.isolate();
+        (0..LIMIT).for_each(|number| self.replica.pose_at_peer(shared.join_as(&name("there", number))));
+        self.replica.pose_at_peer(revoked.join_as(&name("racer", 0)));
+        for number in 0..LIMIT - 1 {
+            self.ask(shared.join_as(&name("here", number))).await?;
+        }
+        let is_exceeded = self.is_accepted(shared.join_as(&name("here", LIMIT))).await?;
+        ensure!(!is_exceeded, "an isolated node admits more users than an invitation had uses left");
+        self.ask(revoked.revocation()).await?;
+        self.replica.rejoin().await;
+
+        let there =
+            (0..LIMIT).filter(|number| self.probe().log_in(name("there", *number), PASSWORD).is_some()).count();
+        ensure!(there < LIMIT, "one side of a partition admits more users than an invitation had uses left");
+        let (uses, excess) = self.listed_uses(&shared).await?;
+        let accounts = LIMIT + there;
+        ensure!(uses == accounts, "an invitation created {accounts} accounts, but lists {uses} after the merge");
+        ensure!(excess == there, "an invitation exceeded its limit by {there}, but shows an excess of {excess}");
+        for (invitation, cause) in [(shared, "its uses were merged"), (revoked, "it was revoked during a partition")]
+        {
+            let is_accepted = self.is_accepted(invitation.join_as(&name("late", 0))).await?;
+            ensure!(!is_accepted, "an invitation is accepted after {cause}");
+        }
+        Ok(())
+    }
+}
