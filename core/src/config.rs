@@ -88,6 +88,16 @@ pub const MAX_INVITATIONS: usize = 64;
 pub const MAX_FRAMES_OF_PEER: u32 = 2;
 /// The lifetime of an invitation.
 pub const INVITATION_TTL: Duration = Duration::from_secs(3600);
+/// The longest lifetime of a reusable invitation. It is less than [`CUTOFF_TTL`], because cutoffs invalidate invitations.
+pub const MAX_USER_INVITATION_TTL: Duration = Duration::from_secs(28 * 24 * 3600);
+/// How long a reusable invitation and its uses stay listed after its expiry, at least.
+pub const USER_INVITATION_RETENTION: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The most reusable invitations that are open at one time.
+pub const MAX_OPEN_USER_INVITATIONS: usize = 200;
+/// The most uses of a reusable invitation.
+pub const MAX_INVITATION_USES: u32 = 1000;
+/// The most preset groups of a reusable invitation.
+pub const MAX_INVITATION_GROUPS: usize = 32;
 /// The most statements about members in one request.
 pub const MAX_STATEMENTS_AT_ONCE: usize = 16;
 /// The most pages that are read of each list in the GitHub API. A page has 100 entries.

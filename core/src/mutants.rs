@@ -151,6 +151,15 @@ pub enum Mutant {
     NewPasswordEndsNothing,
     SecondFactorUnasked,
     AnyPasskeyIsTwoFactors,
+    // Invitations of users and nodes.
+    InvitationLimitIgnored,
+    InvitationUsesLostInMerge,
+    InvitationOutlivesRevocation,
+    InvitationOutlivesRole,
+    InvitationOutlivesDisabling,
+    InvitationGrantsRole,
+    InvitationGrantsRecreatedGroup,
+    RevokedNodeInvitationAccepted,
     // Concurrent changes to one account.
     LaterPasswordWins,
     LaterAddressWins,

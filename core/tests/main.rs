@@ -26,6 +26,7 @@ mod envelope_packet;
 mod envelope_python;
 mod envelope_replay;
 mod gossip_rounds;
+mod invitations;
 mod keys_signing;
 mod link_handshake;
 mod login_browser;

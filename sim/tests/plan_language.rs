@@ -116,6 +116,7 @@ const VERBS: &[&str] = &[
     "accept-database = true",
     "app-down = \"c\", for = \"1s\"",
     "invite-node = \"i\"",
+    "revoke-node-invitation = \"i\"",
     "join = \"n4\", invitation = \"i\"",
     "slow-disk = \"400ms\"",
     "fail-disk = true",

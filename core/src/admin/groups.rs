@@ -6,7 +6,7 @@ use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{Group, Membership};
+use crate::state::{Group, Membership, Subject};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -81,6 +81,7 @@ impl Decision for DeleteGroup {
             Some(_) => {
                 let mut changes = vec![Change::remove::<Group>(&self.name)];
                 changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
+                changes.push(Change::cut_off(Subject::Group(&self.name)));
                 return Ok(((), changes));
             }
         };

@@ -6,9 +6,11 @@ mod clients;
 mod factors;
 mod groups;
 mod hosts;
+mod invitations;
 mod key_set;
 mod keys;
 mod members;
+mod node_invitations;
 mod nodes;
 mod plain;
 mod recovery;
@@ -21,10 +23,15 @@ pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, 
 pub use factors::ResetFactors;
 pub use groups::{DeleteGroup, EditGroup, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
+pub use invitations::{
+    CreateInvitation, INVITATION_PATH, InvitationFault, NewInvitation, ReadInvitation, RevokeInvitation,
+    UseInvitation,
+};
 pub use keys::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 pub use members::{
     Departure, Found, Invitation, Invite, Join, Leave, TellRoster, fingerprint, joining, open_invitations, welcoming,
 };
+pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitations};
 pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};
 pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};

@@ -47,6 +47,7 @@ impl Replica {
             | DataKey::Passkey(_)
             | DataKey::Use { .. }
             | DataKey::Consent(_)
+            | DataKey::Invitation(_)
             | DataKey::Identity(_)
             | DataKey::TokenKey(_)
             | DataKey::Entry(_) => {

@@ -21,6 +21,8 @@ pub enum Subject<'a> {
     User(&'a str),
     /// The links that were mailed to a user, by login name.
     Mailbox(&'a str),
+    /// The place of a group in reusable invitations, which ends when the group is deleted.
+    Group(&'a str),
     /// The grants and tokens of a client, by id.
     Client(&'a str),
     /// The grants and tokens that one client holds for one user.
@@ -42,6 +44,7 @@ impl Subject<'_> {
             Subject::Access { user, client } => (3, user, client),
             Subject::Mailbox(name) => (4, name, ""),
             Subject::Acceptance => (16, "", ""),
+            Subject::Group(name) => (44, name, ""),
         };
         let mut hash = blake3::Hasher::new();
         hash.update(&[tag]).update(name.as_bytes());

@@ -122,6 +122,13 @@ impl View {
         self.aliases.at(&address).iter().any(|other| **other != *user && self.user(other).is_some_and(has_it))
     }
 
+    /// Whether any user has this email address, verified or not.
+    pub fn is_address_in_use(&self, address: &str) -> bool {
+        let address = form(address);
+        let has_it = |user: User<'_>| user.profile.email.as_deref().is_some_and(|own| form(own) == address);
+        self.aliases.at(&address).iter().any(|user| self.user(user).is_some_and(has_it))
+    }
+
     /// A user whose login name has the same normalized form as `name`.
     pub fn namesake(&self, name: &str) -> Option<Arc<str>> {
         self.find_named(name).or_else(|| self.namesakes(&form(name)).next().cloned())

@@ -10,7 +10,6 @@ use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::FactorResets;
 use super::access::{AppDenial, AppRule};
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
@@ -26,6 +25,7 @@ use super::upstream_identity::UpstreamIdentity;
 use super::user::{Credential, Origin, Profile, Sub};
 use super::value::Value;
 use super::wrapping::WrappingKeyMeta;
+use super::{FactorResets, InvitationUse, UserInvitation};
 use crate::fault::Invalid;
 
 /// All collections that this build knows. Members of any other are kept and passed on, and never read.
@@ -47,6 +47,9 @@ pub const TABLE: &[Kind] = &[
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),
+    held::<UserInvitation>(),
+    held::<InvitationUse>(),
+    denials(status::INVITATIONS, "invitation_statuses"),
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),

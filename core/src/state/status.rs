@@ -9,6 +9,8 @@ pub const CLIENTS: Collection = Collection(3);
 pub const KEYS: Collection = Collection(7);
 /// Denials of users, who were disabled.
 pub const USERS: Collection = Collection(11);
+/// Denials of reusable invitations, which were revoked.
+pub const INVITATIONS: Collection = Collection(46);
 
 /// The CBOR number 0.
 const DENIED: &[u8] = &[0];

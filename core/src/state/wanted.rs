@@ -36,6 +36,8 @@ pub enum DataKey {
     },
     /// What a user allowed a client, by the id of the consent.
     Consent(String),
+    /// A reusable invitation, by ID.
+    Invitation(String),
     /// The owner of an account at an external provider, by the account's id.
     Identity(String),
     /// A token signing key, by kid.
@@ -68,6 +70,7 @@ impl DataKey {
             ],
             DataKey::Passkey(_) => &[Passkey::COLLECTION],
             DataKey::Consent(_) => &[Consent::COLLECTION],
+            DataKey::Invitation(_) => &[super::UserInvitation::COLLECTION],
             DataKey::Identity(_) => &[UpstreamIdentity::COLLECTION],
             DataKey::Use { .. } | DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => &[],
         }
@@ -93,6 +96,7 @@ impl View {
             | DataKey::Passkey(_)
             | DataKey::Use { .. }
             | DataKey::Consent(_)
+            | DataKey::Invitation(_)
             | DataKey::Identity(_) => self.seen(&wanted.thing) > wanted.seen,
             DataKey::TokenKey(kid) => self.token_keys.contains_key(kid.as_str()),
             DataKey::WrappingKey(id) => self.wrapping.get(*id).is_some(),
@@ -107,6 +111,7 @@ impl View {
             | DataKey::User(id)
             | DataKey::Passkey(id)
             | DataKey::Consent(id)
+            | DataKey::Invitation(id)
             | DataKey::Identity(id) => thing.collections().iter().filter_map(|one| touched(*one, id)).max(),
             DataKey::Use { user, client } => {
                 let groups = Membership::prefix(user);

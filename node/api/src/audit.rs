@@ -20,6 +20,8 @@ pub struct AuditQuery {
     pub actor: Option<String>,
     /// Returns only entries whose subject contains this text.
     pub subject: Option<String>,
+    /// If true, returns only rejected requests.
+    pub failures: Option<bool>,
     /// The maximum number of entries.
     pub limit: Option<usize>,
     /// A node's name or ID, or `all` for every node. The default is the responding node.

@@ -19,6 +19,7 @@ pub mod directory;
 pub mod error;
 pub mod groups;
 pub mod health;
+pub mod invitations;
 pub mod keys;
 pub mod mail;
 pub mod members;

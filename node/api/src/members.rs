@@ -74,6 +74,32 @@ pub struct Statements {
 pub struct NodeInvitation {
     /// The argument for `symbolon serve --join`.
     pub invitation: String,
+    /// The ID under which the invitation is listed.
+    #[schemars(with = "String")]
+    pub id: Option<String>,
+}
+
+/// The node invitations that have not expired.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct NodeInvitationList {
+    /// The invitations, in the order of their expiry.
+    pub invitations: Vec<ListedNodeInvitation>,
+}
+
+/// A node invitation, without its secret.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ListedNodeInvitation {
+    /// The invitation's ID.
+    pub id: String,
+    /// The name of the member that created it.
+    pub created_on: String,
+    /// When it expires, in Unix seconds.
+    pub expires: u64,
+    /// Whether a node can join with it, and if not, why.
+    #[schemars(extend("enum" = ["open", "used_up", "revoked", "invalidated"]))]
+    pub status: String,
+    /// The names of the nodes that joined with it. A revoked invitation has one if the node joined concurrently.
+    pub joined: Vec<String>,
 }
 
 /// The result of a request to leave the cluster.

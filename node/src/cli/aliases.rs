@@ -14,6 +14,7 @@ pub(super) fn add(group: Command) -> Command {
 fn aliases(noun: &str, verb: &str) -> &'static [&'static str] {
     match (noun, verb) {
         (_, "add") => &["create"],
+        ("invitation", "create") => &["add"],
         (_, "show") => &["get"],
         (_, "list") => &["ls"],
         (_, "set") => &["update"],

@@ -52,7 +52,7 @@ impl Check for Invitees {
 
     fn heard(&mut self, _: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
         match &last.call {
-            Call::Join { name, node } => {
+            Call::Join { name, node, .. } => {
                 if let Some(inviter) = self.ids.get(&last.node) {
                     self.invitees.entry(*node).or_insert((name.clone(), *inviter));
                 }

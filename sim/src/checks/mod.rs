@@ -35,6 +35,7 @@ mod refreshes;
 mod removals;
 mod resets;
 mod revocation;
+mod revoked_invitations;
 mod second_factors;
 mod secrets;
 mod sessions;
@@ -159,6 +160,7 @@ impl Checks {
             ("visits", Box::new(visits::Visits::default())),
             ("members", Box::new(members::Members::default())),
             ("invitees", Box::new(invitees::Invitees::default())),
+            ("revoked-invitations", Box::new(revoked_invitations::RevokedInvitations::default())),
             ("outsiders", Box::new(outsiders::Outsiders::default())),
             ("links", Box::new(links::ReplicaLinks::new(plan))),
             ("keys", Box::new(keys::Keys::default())),

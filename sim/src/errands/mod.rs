@@ -21,6 +21,7 @@ mod factors;
 mod grants;
 mod hints;
 mod http;
+mod invitations;
 mod isolation;
 mod keys;
 mod ledger;
@@ -111,6 +112,9 @@ tasks! {
     UseLink use_link 1 "PERSON sets a password with a link",
     MailLink mail_link 2 "email a link to PERSON",
     RestoreLinkCreator restore_link_creator 1 "the creator of a link for PERSON loses and regains access",
+    UseInvitation use_invitation 1 "visitors create accounts with a reusable invitation",
+    EndInvitation end_invitation 1 "an invitation is revoked, or its creator loses and regains their role",
+    SplitInvitation split_invitation 1 "both sides of a partition use one invitation",
     AccountConflict account_conflict 2 "two nodes change PERSON's account concurrently",
     Membership membership 4 "PERSON joins or leaves a group",
     DeleteGroup delete_group 1 "delete and recreate a group",

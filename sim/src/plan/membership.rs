@@ -8,6 +8,8 @@ use super::{KeyedRng, Plan, Step};
 const SHARE_PERMILLE: u64 = 160;
 /// The share of these plans in which the inviter is expelled, if at least two other members remain.
 const EXPELLED_PERMILLE: u64 = 450;
+/// The share of these plans in which the first invitation is revoked, shortly before or during its use.
+const REVOKED_PERMILLE: u64 = 200;
 
 /// In some plans whose nodes are all members, turns one node into a newcomer. Returns the steps by which it joins.
 pub(super) fn newcomer(plan: &mut Plan, chance: KeyedRng) -> Vec<Step> {
@@ -29,6 +31,10 @@ pub(super) fn newcomer(plan: &mut Plan, chance: KeyedRng) -> Vec<Step> {
         step(at_ms + 1_500, inviter, invite("i1")),
         step(at_ms + 1_900, second, join()),
     ];
+    if chance.at(8).permille(REVOKED_PERMILLE) {
+        let revoke = RevokeNodeInvitation { invitation: "i0".into() }.into();
+        steps.push(step(at_ms + chance.at(9).between(200, 420), chance.at(10).below(last), revoke));
+    }
     if expels {
         plan.heals = (0..inviter).map(name).collect();
         let (at_ms, on) = (chance.at(5).between(at_ms, STORM_MS), chance.at(6).below(inviter));

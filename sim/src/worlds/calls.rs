@@ -82,8 +82,9 @@ pub enum Call {
     TakeBack { client: String, session: Session },
     Device(DeviceCall),
     PasswordLink(PasswordLinkCall),
-    // A new node joins by invitation.
-    Join { name: String, node: NodeId },
+    // A new node joins with the invitation that has this ID.
+    Join { name: String, node: NodeId, invitation: String },
+    RevokeNodeInvitation(String),
     // An operator expels a node, with statements that the cluster key has signed.
     Expel { node: NodeId, said: Vec<Statement> },
     // Any call whose details no check needs.

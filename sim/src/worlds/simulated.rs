@@ -9,7 +9,10 @@ use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
-use symbolon_core::state::{Capability, EntryKind, FactorResets, Member, RESTRICTIONS, Statement, StatementKind};
+use symbolon_core::state::{
+    Capability, EntryKind, FactorResets, InvitationUse, Member, RESTRICTIONS, Statement, StatementKind,
+    UserInvitation,
+};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
@@ -60,6 +63,7 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
         without.collections.insert(FactorResets::COLLECTION.0);
+        without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
         without.entries.insert(EntryKind::RETIRED_KEY.0);
     }
     if plan.is_older(place) {

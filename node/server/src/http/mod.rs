@@ -80,6 +80,7 @@ struct App {
     rechecks: login::recheck::Rechecks,
     mailer: Mailer,
     reminders: forgot::Reminders,
+    invitation_attempts: login::invitation::InvitationAttempts,
     /// Limits the links that help desk members have mailed to one user.
     mailed_links: limit::Limiter<String>,
     callers: Arc<Callers>,
@@ -160,6 +161,7 @@ impl Responder {
             rechecks: login::recheck::Rechecks::new(ports.directory),
             mailer: Mailer::new(ports.mail, meters.clone()),
             reminders: forgot::Reminders::new(key),
+            invitation_attempts: login::invitation::InvitationAttempts::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             meters,
             storage: ports.storage,
@@ -252,6 +254,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(second_step::routes())
         .merge(account::routes())
         .merge(link::routes())
+        .merge(login::invitation::routes())
         .merge(ways_in::routes())
         .merge(password_login::routes())
         .merge(device::routes())

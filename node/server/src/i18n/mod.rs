@@ -204,6 +204,10 @@ texts! {
         welcome(name), welcome_lead(user), reset, reset_lead(user), help(count), save, passkey_instead,
         missing, missing_lead, damaged, damaged_lead, ended, ended_lead, used, used_lead(link)
     }
+    join: Join {
+        title, lead(site), user_name_help, name_help, email_help, create, password_too_long(count), closed_lead(link),
+        too_many, too_many_lead
+    }
     ways_in: WaysIn {
         headline, lead, caption, way, to_account
     }
@@ -246,6 +250,12 @@ texts! {
     invite: Invite {
         title, lead, name, name_help, email, email_help, email_mailed, user_name, user_name_help, no_user_name, groups,
         make_link, opens(apps), only_here(link)
+    }
+    invitations: Invitations {
+        title, lead, for_several(link), create, none, description, description_help, uses, uses_of(count, limit),
+        max_uses, max_uses_help(count), days, days_help(count), created_by(user), dropped(group), deleted(user),
+        expiry(date), open, used_up, expired, revoked, invalidated, excess(name, count), created, copy_now, id,
+        revoke(name), revoke_title(name), revoke_lead, revoke_final, revoke_button, was_revoked
     }
     handed_out: HandedOut {
         title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another,
@@ -304,7 +314,7 @@ texts! {
         title, invite, traffic, refused, expel(node), explain, invitations, made_on, good_until, run_there(time), then,
         done, what_for, make, no_key(node), no_key_yet, no_key_help, back, expel_title(node), expel_silence, expel_people,
         expel_lag(count), expel_key, expel_stolen, expel_after, explain_refused, by_package, by_compose, by_program,
-        where_reached, key_is_kept, meaning
+        where_reached, key_is_kept, meaning, joined_despite_revocation(node)
     }
     advanced: Advanced {
         lead, keys, keys_lead, no_keys, key, stage, until, upcoming, active, retiring, withdrawn, replace(key), withdraw(key),
@@ -321,12 +331,13 @@ texts! {
     }
     trail: Trail {
         title, lead(zone), find, who, node, since, until, show, silent(nodes), none, none_lead, show_all, time, what,
-        place, refused,
+        place, refused, outcome, all_entries, failures_only, search_continues,
         in_no_group, out_of_use, pages, latest, older, today, export, lines, somebody, unknown(number), some_app, operator
     }
     actions: Actions {
         signed_in(person), signed_out(person), session_extended(person), session_ended(person), sessions_ended(person),
         left_directory(person), directory_synced(person),
+        invitation_created(name), invitation_revoked(name), invitation_used(name),
         everything_ended, link_made(person), link_used(person), passkey_by_link(person),
         password_changed(person), password_forgotten(person), authenticator_added(person), codes_made(person),
         second_step_ended(person), passkey_added(person), passkey_removed(person), account_added(person),
@@ -345,6 +356,7 @@ texts! {
     }
     refusals: Refusals {
         signed_in(person), signed_in_by(person, provider), signed_out(person), session_ended(person), everything_ended, link_made(person),
+        invitation_created, invitation_revoked(name), invitation_used(name),
         link_used(person), password_changed(person), password_forgotten(person), authenticator_added(person),
         codes_made(person), second_step_ended(person), passkey_added(person), passkey_removed(person),
         account_added(person), account_removed(person), person_added(person), person_changed(person),

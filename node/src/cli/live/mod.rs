@@ -9,6 +9,7 @@ mod clients;
 mod directory;
 mod fields;
 mod groups;
+mod invitations;
 mod issuer_warning;
 mod keys;
 mod mail;
@@ -56,6 +57,9 @@ pub(super) enum LiveCommand {
     /// Manage groups and their members.
     #[command(subcommand)]
     Group(groups::GroupCommand),
+    /// Manage reusable invitation links, with which visitors create their own accounts.
+    #[command(subcommand)]
+    Invitation(invitations::InvitationCommand),
     /// Manage apps (OAuth clients) and who can access them.
     #[command(subcommand)]
     App(apps::AppCommand),
@@ -175,6 +179,7 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Logout => saved::log_out(node).await,
         LiveCommand::User(command) => command.run(node).await,
         LiveCommand::Group(command) => command.run(node).await,
+        LiveCommand::Invitation(command) => command.run(node).await,
         LiveCommand::Client(command) => command.run(node).await,
         LiveCommand::Session(command) => command.run(node).await,
         LiveCommand::Key(command) => command.run(node).await,

@@ -24,6 +24,12 @@ pub(super) fn parse(text: &str) -> Result<Duration, String> {
     ms.map(Duration::from_millis).ok_or_else(|| "expected a duration from 1ms to 7d, such as 60s or 5m".to_owned())
 }
 
+/// Parses the lifetime of a credential. The node checks its range.
+pub(super) fn parse_lifetime(text: &str) -> Result<Duration, String> {
+    let problem = || "expected a duration such as 12h or 7d (units: s, m, h, d, w)".to_owned();
+    parse_ms(text).map(Duration::from_millis).ok_or_else(problem)
+}
+
 /// Parses the value of `--since` as an age. A date means the start of that day.
 pub(super) fn parse_since(text: &str) -> Result<Duration, String> {
     if let Some(age) = parse_age(text) {

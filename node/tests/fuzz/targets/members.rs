@@ -46,6 +46,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppRule>,
     same::<AppDenial>,
     same::<FactorResets>,
+    same::<UserInvitation>,
+    same::<InvitationUse>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -131,6 +133,22 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&AppRule { groups: crew.clone(), second_factor: Some(SecondFactor::Required), former_groups: crew }),
         of(&AppDenial { user: "eva".into(), by: "user ada".into() }),
         of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
+        of(&UserInvitation {
+            hash: [7; 32],
+            description: "class".into(),
+            created: Wall(1),
+            expires: Wall(2),
+            max_uses: 3,
+            groups: [("crew".into(), Vec::new().into())].into(),
+            cutoffs: Vec::new().into(),
+            creator: Some(InvitationCreator {
+                user: "ada".into(),
+                sub,
+                cutoffs: Vec::new().into(),
+                role: vec![1; 32].into(),
+            }),
+        }),
+        of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     values.into_iter().zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }

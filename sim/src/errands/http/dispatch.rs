@@ -45,6 +45,10 @@ impl HttpNode {
         if question.downcast_ref::<MakeLink>().is_some_and(|link| link.maker != Actor::Operator) {
             return Ok(None);
         }
+        let administrator = Actor::User(symbolon_core::testkit::USER.into());
+        if question.downcast_ref::<CreateInvitation>().is_some_and(|new| new.creator != administrator) {
+            return Ok(None);
+        }
         answered! {
             LogIn log_in, ShowSecondFactor show_second_factor, TrustBrowser trusted_cookie,
             LogInWithPasskey log_in_with_passkey, ContinueSession continued_session, ListSession await_listing,
@@ -52,10 +56,12 @@ impl HttpNode {
             NewRecoveryCodes renew_recovery_codes, NewPasskey begin_passkey, ReadLink read_link, MakeLink make_link,
             AddUser add_user, CreateGiven create_client, RotateSecret rotate_secret, TakeBack revoke_consent,
             Allow consent, ManageRegistration manage_registration,
+            CreateInvitation create_invitation,
         }
         accepted! {
             ChangePassword change_password, StopSecondFactor stop_second_factor, AddPasskey add_passkey,
             RemovePasskey remove_passkey, UseLink use_link, AnswerDevice answer_device,
+            UseInvitation use_invitation, RevokeInvitation revoke_invitation,
             EndListedSession end_listed_session, EndSessions end_sessions, EndEverything end_everything,
             EditUser edit_user, DeleteUser delete_user, SetDisabled set_disabled, ResetFactors reset_factors,
             SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,

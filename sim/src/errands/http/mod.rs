@@ -11,6 +11,7 @@ mod console;
 mod dispatch;
 mod flows;
 mod guessing;
+mod invitations;
 mod mail;
 mod oauth;
 mod page;

@@ -1,4 +1,4 @@
-//! Verbs by which a new node joins the cluster with an invitation.
+//! Verbs that create and revoke node invitations, and by which a new node joins the cluster with one.
 
 use std::sync::Arc;
 
@@ -7,6 +7,7 @@ use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use symbolon_core::admin::{self, Invitation, joining};
+use symbolon_core::ask::{self, Decided, Decision, Refusal};
 use symbolon_core::config::Config;
 use symbolon_core::crypto::{Crypto, PublicPoint};
 use symbolon_core::link::Secrets;
@@ -30,6 +31,14 @@ pub struct InviteNode {
     pub invitation: String,
 }
 
+/// An administrator revokes a node invitation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RevokeNodeInvitation {
+    #[serde(rename = "revoke-node-invitation")]
+    pub invitation: String,
+}
+
 /// A newcomer presents an invitation to the node of the step. If it is admitted, it starts for the first time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -39,11 +48,34 @@ pub struct Join {
     pub invitation: String,
 }
 
-/// An invitation, as the core or the admin API returns it.
+/// An invitation, as the core or the admin API returns it, and its ID.
 #[derive(Clone, Debug)]
 pub enum NodeInvitation {
-    Core(Invitation),
-    Text(String),
+    Core(Invitation, String),
+    Text(String, String),
+}
+
+impl NodeInvitation {
+    fn id(&self) -> String {
+        let (NodeInvitation::Core(_, id) | NodeInvitation::Text(_, id)) = self;
+        id.clone()
+    }
+}
+
+/// Creates an invitation and derives its ID, as the admin API does.
+struct InviteWithId;
+
+impl Decision for InviteWithId {
+    type Value = NodeInvitation;
+    type Fault = Refusal;
+
+    const NAME: &'static str = admin::Invite::NAME;
+
+    fn judge(&self, on: &ask::Context<'_>) -> Decided<NodeInvitation> {
+        let (invitation, changes) = admin::Invite.judge(on)?;
+        let id = invitation.id(on.crypto);
+        Ok((NodeInvitation::Core(invitation, id), changes))
+    }
 }
 
 /// The identity and settings of a node that asks to join.
@@ -75,7 +107,7 @@ impl Admission {
 }
 
 async fn join_core(replica: Asker, (applicant, invitation): (Applicant, NodeInvitation)) -> Result<Heard> {
-    let NodeInvitation::Core(invitation) = invitation else {
+    let NodeInvitation::Core(invitation, _) = invitation else {
         bail!("the invitation was created in another simulation mode")
     };
     let mut node = testkit::peer(&applicant.keys, &applicant.config);
@@ -102,17 +134,33 @@ impl Describe for InviteNode {
     fn ask(&self, _: &Names) -> Option<Ask> {
         let read = |answer: Value| {
             let text = answer["invitation"].as_str().context("the response has no invitation")?;
-            Ok(Heard::Invitation(NodeInvitation::Text(text.to_owned())))
+            let id = answer["id"].as_str().context("the response has no ID")?;
+            Ok(Heard::Invitation(NodeInvitation::Text(text.to_owned(), id.to_owned())))
         };
         let path = "/api/admin/members/invite".into();
         let order = Order { method: Method::POST, path, body: Value::Null, read: Box::new(read) };
-        let ask = Ask::ordered(admin::Invite, |made| Ok(Heard::Invitation(NodeInvitation::Core(made))), order);
+        let ask = Ask::ordered(InviteWithId, |made| Ok(Heard::Invitation(made)), order);
         let name = self.invitation.clone();
         Some(ask.learning(move |names, heard| {
             if let Heard::Invitation(invitation) = heard {
                 names.invitations.insert(name, invitation.clone());
             }
         }))
+    }
+}
+
+impl Describe for RevokeNodeInvitation {
+    fn action(&self) -> Action<'_> {
+        Action::new(format!("revoke node invitation {}", self.invitation))
+            .needs("invitation", &self.invitation)
+            .unreal(SIMULATED_ONLY)
+    }
+
+    fn ask(&self, names: &Names) -> Option<Ask> {
+        let id = names.invitations.get(&self.invitation)?.id();
+        let (question, path) =
+            (admin::RevokeNodeInvitation { id: id.clone() }, format!("/api/admin/members/invitations/{id}"));
+        Some(Ask::operator(question, Method::DELETE, path, Value::Null).seen_as(Call::RevokeNodeInvitation(id)))
     }
 }
 
@@ -132,7 +180,7 @@ impl Describe for Join {
 
     fn ask(&self, names: &Names) -> Option<Ask> {
         let (applicant, invitation) = (names.applicant.clone()?, names.invitations.get(&self.invitation)?.clone());
-        let call = Call::Join { name: self.node.clone(), node: applicant.keys.node() };
+        let call = Call::Join { name: self.node.clone(), node: applicant.keys.node(), invitation: invitation.id() };
         Some(Ask::new((applicant, invitation), join_core, whole::join).seen_as(call))
     }
 }

@@ -216,6 +216,7 @@ verbs! {
     "set-wrapping-key" SetClusterKey Request,
     "seed-all" SeedAll Care,
     "invite-node" InviteNode Request,
+    "revoke-node-invitation" RevokeNodeInvitation Request,
     "join" Join Request,
     "expel" Expel Request,
     "end-sessions" EndSessions Request,

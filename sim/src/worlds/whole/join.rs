@@ -14,7 +14,7 @@ use crate::worlds::client::http::HttpRequest;
 
 /// Presents the invitation to the node behind `api`, whichever member it names, as a load balancer might.
 pub async fn join(api: Api, (applicant, invitation): (Applicant, NodeInvitation)) -> Result<Heard> {
-    let NodeInvitation::Text(invitation) = invitation else {
+    let NodeInvitation::Text(invitation, _) = invitation else {
         bail!("the invitation was created in another simulation mode")
     };
     let Applicant { keys, config, crypto, link_secrets } = applicant;

@@ -180,6 +180,7 @@ impl Questions {
                 | DataKey::User(id)
                 | DataKey::Passkey(id)
                 | DataKey::Consent(id)
+                | DataKey::Invitation(id)
                 | DataKey::Identity(id) => born.iter().all(|cell| *cell.id != **id),
                 DataKey::Use { user, client } => {
                     born.iter().all(|cell| !cell.id.starts_with(user.as_str()) && *cell.id != **client)

@@ -5,8 +5,10 @@ mod access;
 mod audit;
 mod clients;
 mod directory;
+mod failure_scan;
 mod groups;
 pub(super) mod input;
+pub(super) mod invitations;
 pub(super) mod issuer_url;
 mod keys;
 mod mail;
@@ -53,6 +55,7 @@ pub(super) fn routes() -> Routes {
         .merge(plain::routes())
         .merge(users::routes())
         .merge(groups::routes())
+        .merge(invitations::routes())
         .merge(directory::routes())
         .merge(keys::routes())
         .merge(nodes::routes())

@@ -145,6 +145,7 @@ fn done<'a>(texts: &'a Texts, what: &str) -> Option<Words<'a>> {
         "allowed" => texts.app_trouble.allowed(),
         "saved" => text.saved(),
         "deleted" => text.deleted(),
+        "invitation-revoked" => texts.invitations.was_revoked(),
         "ended" => texts.one_app.ended(),
         "in-use" => texts.one_app.is_back(),
         "out-of-use" => texts.one_app.is_out(),

@@ -6,6 +6,7 @@ pub(super) mod browsers;
 pub(super) mod consent;
 pub(super) mod forgot;
 pub(super) mod guesses;
+pub(super) mod invitation;
 pub(super) mod link;
 pub(super) mod pending;
 pub(super) mod people;

@@ -6,9 +6,10 @@ use symbolon_api::audit::AuditLog;
 use symbolon_api::auth::{Credentials, CurrentSession};
 use symbolon_api::clients::{ClientSecret, CreatedClient};
 use symbolon_api::directory::{RecheckBody, RecheckResult};
+use symbolon_api::invitations::{CreatedInvitation, InvitationBody, InvitationResponse};
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
 use symbolon_api::mail::{TestMailBody, TestMailResult};
-use symbolon_api::members::{Founding, LeaveResult, MemberList, NodeInvitation, Statements};
+use symbolon_api::members::{Founding, LeaveResult, MemberList, NodeInvitation, NodeInvitationList, Statements};
 use symbolon_api::nodes::{NodeList, Peer};
 use symbolon_api::recovery::DatabaseReview;
 use symbolon_api::sessions::{RevokedSessions, SessionList};
@@ -27,7 +28,7 @@ pub(super) fn operations() -> Vec<Operation> {
         collection(kind.name, "{id}", &plain.noun.replace('-', " "), &names.0, &names.1, (plain.sample)(1))
     });
     let parts = [sessions(), clients(), users(), groups(), plain.collect(), keys(), nodes(), directory(), mail()];
-    parts.into_iter().flatten().collect()
+    parts.into_iter().flatten().chain(invitations()).collect()
 }
 
 fn sessions() -> Vec<Operation> {
@@ -205,6 +206,34 @@ fn groups() -> Vec<Operation> {
     operations
 }
 
+fn invitations() -> Vec<Operation> {
+    let (all_of, one) = ("/api/admin/invitations", "/api/admin/invitations/{id}");
+    let example =
+        json!({ "description": "New colleagues", "expires_in_s": 86400, "max_uses": 5, "groups": ["staff"] });
+    let invitation = response::<InvitationResponse>();
+    vec![
+        get(all_of, "Lists reusable invitation links.").by(Admin).paged("invitations", invitation.clone()),
+        post(all_of, "Creates a link with which visitors create their own accounts. The link is returned only once.")
+            .by(Admin)
+            .waits()
+            .json(request::<InvitationBody>(), example)
+            .fails(&[404])
+            .gives(201, all(&[response::<CreatedInvitation>(), a("Receipt")])),
+        get(one, "Returns an invitation, without its link.").by(Admin).fails(&[404]).gives(200, invitation),
+        delete(one, "Revokes an invitation link. Users who have joined keep their accounts.")
+            .by(Admin)
+            .fails(&[404])
+            .done(),
+        get("/api/admin/members/invitations", "Lists the node invitations that have not expired.")
+            .by(Admin)
+            .gives(200, response::<NodeInvitationList>()),
+        delete("/api/admin/members/invitations/{id}", "Revokes a node invitation that has not been used.")
+            .by(Admin)
+            .fails(&[400, 404])
+            .done(),
+    ]
+}
+
 fn keys() -> Vec<Operation> {
     let wrapping = response::<KeyList<WrappingKeyInfo>>();
     let cluster = "/api/admin/keys/cluster";
@@ -289,6 +318,7 @@ fn audit_log() -> Operation {
             ("cursor?", "The position at which a page begins, from the previous page's `next` URL.", json!("")),
             ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
             ("subject?", "Returns only entries whose subject contains this text.", json!("")),
+            ("failures?", "Set to `true` to return only rejected requests.", json!(true)),
             ("limit?", "Maximum number of entries. The default is 100 and the limit is 1000.", whole(0, u64::MAX)),
             ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
         ])

@@ -139,6 +139,9 @@ pub const BY_SUBJECT: [&str; 8] = [
     "revoke",
 ];
 
+/// The action of the audit entry that counts the rejected requests which the rate limit kept out of the log.
+pub const SUPPRESSED_REFUSALS: &str = "refusals";
+
 /// Which lines of the audit trail are wanted.
 #[derive(Clone, Debug, Default)]
 pub struct Past {
@@ -159,6 +162,8 @@ pub struct Past {
     /// The login name or client id of `actor`. It also matches lines in which an anonymous caller authenticated as that
     /// actor, such as sign-ins.
     pub proven: Option<String>,
+    /// Only rejected requests, and entries with the action [`SUPPRESSED_REFUSALS`].
+    pub failures: bool,
     /// Whose changes are wanted.
     pub authors: Authors,
     /// At most so many.

@@ -129,6 +129,10 @@ impl Teller<'_> {
             "end_session" => [done.session_ended(who), not.session_ended(who)],
             "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
             "add_user" => [self.added(deed, who), not.person_added(who)],
+            "use_invitation" => {
+                let by = done.invitation_used(deed.details["invitation"].as_str().unwrap_or_default());
+                [Words::joined(vec![self.added(deed, who), by], " · "), not.invitation_used(deed.subject)]
+            }
             "edit_user" if deed.is_new => [done.person_added(who), not.person_changed(who)],
             "edit_user" | "sync_user" => [self.changed(deed, who), not.person_changed(who)],
             "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
@@ -263,6 +267,13 @@ impl Teller<'_> {
         let more = subject.strip_suffix(" more");
         Some(match deed.action {
             "invite_node" => [done.node_invited(), not.node_invited()],
+            "create_invitation" => {
+                let id = deed.entry.strip_prefix("invitations/").unwrap_or_default();
+                [done.invitation_created(format!("{id} {subject}").trim()), not.invitation_created()]
+            }
+            "revoke_invitation" | "revoke_node_invitation" => {
+                [done.invitation_revoked(thing), not.invitation_revoked(thing)]
+            }
             "join_cluster" | "join_by_host" | "pin_peer" => [done.node_joined(node), not.node_joined(node)],
             "leave_cluster" => [done.node_left(deed.place), not.node_left(deed.place)],
             "found_cluster" => [done.cluster_founded(), not.cluster_founded()],

@@ -3,6 +3,7 @@
 mod edit;
 mod help;
 mod index;
+mod invitations;
 mod invite;
 mod link;
 mod list;
@@ -30,6 +31,7 @@ pub(super) use self::meant::{UserMatch, meant};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/people", get(list::list))
+        .merge(invitations::routes())
         .route("/ui/people/new", get(invite::ask).post(invite::invite))
         .route("/ui/people/{name}", get(show::show))
         // The trailing slash makes the page of a user called `new` reachable.
