@@ -165,6 +165,15 @@ pub enum Mutant {
     ContestedAliasResolves,
     AliasBeatsKey,
     AliasInherited,
+    // Invitations of users and nodes.
+    InvitationLimitIgnored,
+    InvitationUsesLostInMerge,
+    InvitationOutlivesRevocation,
+    InvitationOutlivesRole,
+    InvitationOutlivesDisabling,
+    InvitationGrantsRole,
+    InvitationGrantsRecreatedGroup,
+    RevokedNodeInvitationAccepted,
     // Concurrent changes to one account.
     LaterPasswordWins,
     LaterAddressWins,

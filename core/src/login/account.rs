@@ -268,7 +268,11 @@ pub(super) fn begin_set_up(on: &Context<'_>, user: &str, sub: Sub) -> Result<Set
     let hidden =
         sealed::hide_value(on, SET_UP, &SetUp { sub, secret: *secret, expires }).ok_or(LoginFault::NotReady)?;
     let secret = Zeroizing::new(BASE32_NOPAD.encode(&*secret));
-    let address = Zeroizing::new(totp::key_uri(uri::without_scheme(&on.state.config.issuer), user, &secret));
+    let address = Zeroizing::new(totp::key_uri(
+        uri::without_scheme(&on.state.config.issuer),
+        on.state.user_name(user),
+        &secret,
+    ));
     Ok(SetUpStarted { secret, address, hidden })
 }
 
@@ -395,10 +399,11 @@ impl Decision for NewPasskey {
 /// The options for making a passkey, with a challenge that is bound to `binding`.
 pub(super) fn passkey_options(on: &Context<'_>, user: &str, sub: Sub, binding: &[u8]) -> Result<Value, LoginFault> {
     let party = passkey::party(on)?;
-    let name = on.state.user(user).and_then(|user| user.profile.name.as_deref()).unwrap_or(user);
+    let name = on.state.user(user).and_then(|user| user.profile.name.as_deref());
+    let username = on.state.user_name(user);
     Ok(json!({
         "rp": { "id": party.id, "name": party.id },
-        "user": { "id": passkey::text(&sub.0), "name": user, "displayName": name },
+        "user": { "id": passkey::text(&sub.0), "name": username, "displayName": name.unwrap_or(username) },
         "challenge": *passkey::challenge(on, Ceremony::Register, binding)?,
         "pubKeyCredParams": webauthn::ALGORITHMS.map(|number| json!({ "type": "public-key", "alg": number })),
         "timeout": FRESH_MS,

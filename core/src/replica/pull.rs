@@ -48,6 +48,7 @@ impl Replica {
             | DataKey::ApiToken(_)
             | DataKey::Use { .. }
             | DataKey::Consent(_)
+            | DataKey::Invitation(_)
             | DataKey::Identity(_)
             | DataKey::TokenKey(_)
             | DataKey::Entry(_) => {

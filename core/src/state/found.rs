@@ -131,6 +131,13 @@ impl View {
         self.aliases.at(&address).iter().any(|other| **other != *user && self.user(other).is_some_and(has_it))
     }
 
+    /// Whether any user has this email address, verified or not.
+    pub fn is_address_in_use(&self, address: &str) -> bool {
+        let address = form(address);
+        let has_it = |user: User<'_>| user.profile.email.as_deref().is_some_and(|own| form(own) == address);
+        self.aliases.at(&address).iter().any(|user| self.user(user).is_some_and(has_it))
+    }
+
     /// A user whose login name or alias has the same normalized form as `name`.
     pub fn namesake(&self, name: &str) -> Option<Arc<str>> {
         self.key_namesake(name).or_else(|| Some(self.alias_owners(Namespace::Users, name).first()?.0.into()))

@@ -31,6 +31,7 @@ use super::upstream_identity::UpstreamIdentity;
 use super::user::{Credential, Origin, Profile, Sub};
 use super::value::Value;
 use super::wrapping::WrappingKeyMeta;
+use super::{FactorResets, InvitationUse, UserInvitation};
 use super::{SiteLogo, StoredSection};
 use crate::fault::Invalid;
 
@@ -62,6 +63,9 @@ pub const TABLE: &[Kind] = &[
     held::<Alias>(),
     held::<AliasOwner>(),
     held::<EmailChange>(),
+    held::<UserInvitation>(),
+    held::<InvitationUse>(),
+    denials(status::INVITATIONS, "invitation_statuses"),
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),

@@ -11,6 +11,8 @@ pub const KEYS: Collection = Collection(7);
 pub const USERS: Collection = Collection(11);
 /// Denials of API tokens, which were revoked. They are never lifted.
 pub const API_TOKENS: Collection = Collection(39);
+/// Denials of reusable invitations, which were revoked.
+pub const INVITATIONS: Collection = Collection(46);
 
 /// The CBOR number 0.
 const DENIED: &[u8] = &[0];

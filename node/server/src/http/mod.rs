@@ -81,6 +81,7 @@ struct App {
     rechecks: login::recheck::Rechecks,
     mailer: Mailer,
     reminders: forgot::Reminders,
+    invitation_attempts: login::invitation::InvitationAttempts,
     /// Limits the links that help desk members have mailed to one user.
     mailed_links: limit::Limiter<String>,
     /// Limits the confirmation links that one user requests for new email addresses.
@@ -170,6 +171,7 @@ impl Responder {
             rechecks: login::recheck::Rechecks::new(),
             mailer: Mailer::new(ports.mail, meters.clone()),
             reminders: forgot::Reminders::new(key),
+            invitation_attempts: login::invitation::InvitationAttempts::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
             name_alarms: Default::default(),
@@ -267,6 +269,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(second_step::routes())
         .merge(account::routes())
         .merge(link::routes())
+        .merge(login::invitation::routes())
         .merge(ways_in::routes())
         .merge(password_login::routes())
         .merge(device::routes())

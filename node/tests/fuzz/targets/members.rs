@@ -53,6 +53,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Enrolments>,
     same::<AppLogo>,
     same::<ApiToken>,
+    same::<UserInvitation>,
+    same::<InvitationUse>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -136,6 +138,22 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&SiteLogo { bytes: vec![7; 16] }),
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
+        of(&UserInvitation {
+            hash: [7; 32],
+            description: "class".into(),
+            created: Wall(1),
+            expires: Wall(2),
+            max_uses: 3,
+            groups: [("crew".into(), Vec::new().into())].into(),
+            cutoffs: Vec::new().into(),
+            creator: Some(InvitationCreator {
+                user: "ada".into(),
+                sub,
+                cutoffs: Vec::new().into(),
+                role: vec![1; 32].into(),
+            }),
+        }),
+        of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     values.into_iter().chain(policies()).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }

@@ -13,6 +13,7 @@ mod dispatch;
 mod enrolment;
 mod flows;
 mod guessing;
+mod invitations;
 mod mail;
 mod names;
 mod oauth;

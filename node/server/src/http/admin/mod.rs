@@ -8,8 +8,10 @@ pub(super) mod bearer;
 mod clients;
 mod directory;
 pub(super) mod enrolment;
+mod failure_scan;
 mod groups;
 pub(super) mod input;
+pub(super) mod invitations;
 pub(super) mod issuer_url;
 mod keys;
 mod logos;
@@ -69,6 +71,7 @@ pub(super) fn routes() -> Routes {
         .merge(enrolment::routes())
         .merge(groups::routes())
         .merge(names::routes())
+        .merge(invitations::routes())
         .merge(directory::routes())
         .merge(keys::routes())
         .merge(api_tokens::routes())

@@ -175,6 +175,7 @@ fn done<'a>(texts: &'a Texts, what: &str) -> Option<Words<'a>> {
         "saved" => text.saved(),
         "deleted" => text.deleted(),
         "token-revoked" => texts.api_tokens.revoked_now(),
+        "invitation-revoked" => texts.invitations.was_revoked(),
         "ended" => texts.one_app.ended(),
         "in-use" => texts.one_app.is_back(),
         "out-of-use" => texts.one_app.is_out(),
