@@ -13,8 +13,8 @@ use crate::ask::{Actor, Attested, Change, Context, Decided, Decision, Details, I
 use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION};
 use crate::fault::Invalid;
 use crate::state::{
-    Capability, CellId, DataKey, Group, InvitationStatus, InvitationUse, Member, Membership, Profile, Subject,
-    UserInvitation, View, name, status,
+    Capability, CellId, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse, Member, Membership,
+    Profile, Subject, UserInvitation, View, name, status,
 };
 use crate::time::Wall;
 
@@ -162,6 +162,10 @@ impl Decision for CreateInvitation {
         let creator = match &self.creator {
             Actor::Operator => None,
             Actor::User(user) => Some(state.invitation_creator(user).ok_or_else(forbidden)?),
+            Actor::ApiToken(token) => {
+                let owner = state.invitation_creator(&token.owner).ok_or_else(forbidden)?;
+                Some(InvitationCreator { api_token: Some(token.id.to_string()), ..owner })
+            }
             Actor::Anonymous(_) | Actor::Client(_) => return Err(forbidden().into()),
         };
         self.check(state, now)?;
@@ -281,7 +285,7 @@ impl UseInvitation {
 
 /// Refuses the name of a directory user who has not signed in yet, and who would otherwise be locked out.
 fn check_directory(on: &Context<'_>, user: &str) -> Result<(), Stop<InvitationFault>> {
-    match (&on.state.config.directory, on.known.attested()) {
+    match (on.state.directory(), on.known.attested()) {
         (None, _) | (_, Some(Attested::Nobody)) => Ok(()),
         (_, Some(Attested::Person { .. })) => Err(name_taken().into()),
         (_, Some(Attested::Silent)) => Err(InvitationFault::DirectoryUnreachable.into()),

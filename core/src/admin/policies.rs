@@ -30,7 +30,9 @@ impl SetPolicies {
     /// If a key is unknown, or its value is invalid.
     pub fn result(&self, state: &View) -> Result<Policies, Refusal> {
         let base = if self.replaces { Policies::default() } else { state.cluster_policies() };
-        let policies = patched("policies", &base, &self.values)?;
+        let mut policies = patched("policies", &base, &self.values)?;
+        let keys = policies.two_factor_groups.iter().map(|group| state.group_key(group).to_owned());
+        policies.two_factor_groups = keys.collect();
         policies.check()?;
         Ok(policies)
     }

@@ -107,7 +107,7 @@ fn check_group_name(state: &View, key: &str, name: &str) -> Result<(), Refusal> 
     // Rules and mappings may name a group that does not exist yet. They were not written for this one.
     let rules = state.ids(AppRule::COLLECTION, "").flat_map(|client| state.app_rules(client)).flatten();
     let in_rules = rules.flat_map(|rule| rule.groups.iter().flatten());
-    let sources = state.config.upstreams.iter().chain(&state.config.directory);
+    let sources = state.upstreams().chain(state.directory());
     let in_mappings = sources.flat_map(|source| source.groups.iter().map(|(_, group)| group));
     if state.group_key(name) != key && in_rules.chain(in_mappings).any(|other| is_namesake(other)) {
         let problem =

@@ -88,6 +88,6 @@ impl View {
                 || sub == Sub::of_upstream(&self.config.cluster, account, None)
         };
         let (_, identity) = self.upstream_identities(name).into_iter().find(|(account, _)| is_source(account))?;
-        self.config.upstreams.iter().find(|upstream| upstream.issuer == identity.issuer).map(ProfileSource::Provider)
+        self.upstreams().find(|upstream| upstream.issuer == identity.issuer).map(ProfileSource::Provider)
     }
 }

@@ -11,7 +11,7 @@ use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
 use super::text::{check_name, check_text};
-use super::{Collection, Group, KnownCutoffs, Member, Names, Sub, Subject, View, status};
+use super::{Collection, Group, KnownCutoffs, Member, Names, Sub, Subject, TokenStatus, View, status};
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -68,6 +68,9 @@ pub struct InvitationCreator {
     /// The writes that made the user an administrator, in the same encoding.
     #[n(3)]
     pub role: ByteVec,
+    /// The ID of the API token that created the invitation. Its revocation ends the invitation, but its expiry does not.
+    #[n(4)]
+    pub api_token: Option<String>,
 }
 
 /// An account that was created with an invitation. It still counts after the user is deleted.
@@ -179,6 +182,10 @@ impl View {
     /// The status of an invitation, according to the changes that this node has received.
     pub fn invitation_status(&self, id: &str, invitation: &UserInvitation, now: Wall) -> InvitationStatus {
         let is_used_up = || self.invitation_use_ids(id).count() >= invitation.max_uses as usize;
+        let is_token_revoked = |creator: &InvitationCreator| {
+            let status = creator.api_token.as_deref().map(|token| self.token_status(token, now));
+            matches!(status, Some(None | Some(TokenStatus::Revoked)))
+        };
         if self.is_denied(status::INVITATIONS, id) && !mutants::on(Mutant::InvitationOutlivesRevocation) {
             InvitationStatus::Revoked
         } else if is_used_up() && !mutants::on(Mutant::InvitationLimitIgnored) {
@@ -186,7 +193,10 @@ impl View {
         } else if self.has_expired(invitation.expires, now) {
             InvitationStatus::Expired
         } else if self.is_cut_off_since(Subject::Everybody, &invitation.cutoffs)
-            || invitation.creator.as_ref().is_some_and(|creator| !self.is_still_administrator(creator))
+            || invitation
+                .creator
+                .as_ref()
+                .is_some_and(|creator| !self.is_still_administrator(creator) || is_token_revoked(creator))
         {
             InvitationStatus::Invalidated
         } else {
@@ -232,7 +242,7 @@ impl View {
             role.0.raise(dot.replica, dot.seq);
         }
         let cutoffs = self.encoded_cutoffs(Subject::User(user));
-        Some(InvitationCreator { user: user.to_owned(), sub, cutoffs, role: role.to_bytes().into() })
+        Some(InvitationCreator { api_token: None, user: user.to_owned(), sub, cutoffs, role: role.to_bytes().into() })
     }
 
     /// The known cutoffs of a subject, as an invitation stores them.
@@ -245,7 +255,7 @@ impl View {
     }
 
     /// Whether the creator has been an active administrator without interruption, and their sessions were not revoked.
-    fn is_still_administrator(&self, InvitationCreator { user, sub, cutoffs, role }: &InvitationCreator) -> bool {
+    fn is_still_administrator(&self, InvitationCreator { user, sub, cutoffs, role, .. }: &InvitationCreator) -> bool {
         let role = Names::from_bytes(role).unwrap_or_default();
         let mut writes = self.membership_writes(user, &self.config.admin_group);
         let kept_role =

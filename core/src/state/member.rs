@@ -31,8 +31,7 @@ use super::upstream_identity::UpstreamIdentity;
 use super::user::{Credential, Origin, Profile, Sub};
 use super::value::Value;
 use super::wrapping::WrappingKeyMeta;
-use super::{FactorResets, InvitationUse, UserInvitation};
-use super::{SiteLogo, StoredSection};
+use super::{InvitationUse, SiteLogo, StoredSection, UserInvitation};
 use crate::fault::Invalid;
 
 /// All collections that this build knows. Members of any other are kept and passed on, and never read.

@@ -129,7 +129,7 @@ impl Policies {
             TwoFactorScope::Administrators => view.is_admin(user) || view.is_helper(user),
             TwoFactorScope::Everyone => true,
         };
-        by_role || self.two_factor_groups.iter().any(|group| view.is_member(user, group))
+        by_role || self.two_factor_groups.iter().any(|group| view.is_member(user, view.group_key(group)))
     }
 }
 
@@ -249,7 +249,7 @@ impl View {
             self.is_member(user, group).then(written)
         };
         match audience.strip_prefix(GROUP_PREFIX) {
-            Some(group) => joined(group),
+            Some(group) => joined(self.group_key(group)),
             None if audience == EVERYONE => Some(self.written(Sub::COLLECTION, user).unwrap_or_default()),
             None => joined(&self.config.admin_group).into_iter().chain(joined(&self.config.helper_group)).min(),
         }

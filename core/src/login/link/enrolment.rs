@@ -77,13 +77,14 @@ impl Decision for MakeEnrolmentLink {
             return Err(Stop::Missing(view.newer(DataKey::User(name.to_owned())), Refusal::not_found("user", name)));
         };
         let refused = |why: String| Err(Refusal::invalid("link", why).into());
-        let maker = match &self.maker {
-            Actor::Operator => Some(Maker::Operator),
-            Actor::User(maker) => view
+        let token = if let Actor::ApiToken(token) = &self.maker { Some(token) } else { None };
+        token.map_or(Ok(()), |token| token.check_link_for(view, name)).map_err(Refusal::Forbidden)?;
+        let maker = match self.maker.user() {
+            Some(maker) => view
                 .user(maker)
                 .filter(|known| !known.is_disabled && view.is_admin(maker))
-                .map(|known| Maker::Person { user: maker.clone(), sub: known.sub }),
-            _ => None,
+                .map(|known| Maker::Person { user: maker.to_owned(), sub: known.sub }),
+            None => (self.maker == Actor::Operator).then_some(Maker::Operator),
         };
         let Some(maker) = maker else {
             return refused(format!("only an administrator can create a link for {name}"));
@@ -100,6 +101,7 @@ impl Decision for MakeEnrolmentLink {
             return refused(format!("{name} has no sign-in method yet; run: symbolon user invite {name}"));
         }
         let letter = Letter::new(on, name, user.sub, LinkPurpose::Reset, maker, None);
+        let letter = letter.with_api_token(token.map(|token| &*token.id));
         let link = sealed::hide_value(on, LABEL, &letter).map(|value| Link {
             address: format!("{}/ui/enrol/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
             expires: letter.expires(),

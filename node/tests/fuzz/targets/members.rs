@@ -147,6 +147,7 @@ pub fn members() -> Vec<Vec<u8>> {
             groups: [("crew".into(), Vec::new().into())].into(),
             cutoffs: Vec::new().into(),
             creator: Some(InvitationCreator {
+                api_token: None,
                 user: "ada".into(),
                 sub,
                 cutoffs: Vec::new().into(),

@@ -72,6 +72,7 @@ async fn create(
     Json(InvitationBody { description, expires_in_s, max_uses, groups }): Json<InvitationBody>,
 ) -> Result<Response, ApiError> {
     let (lifetime, max_uses) = (expires_in_s.map_or(DEFAULT_LIFETIME, Duration::from_secs), max_uses.unwrap_or(1));
+    let groups = super::names::group_keys(&app, &groups);
     let question = CreateInvitation { description, lifetime, max_uses, groups, creator: admin.0.clone() };
     let (NewInvitation { id, link, expires }, receipt) = change(&app, admin, question, &wait).await?;
     let created = CreatedInvitation { id, link: link.to_string(), expires: expires.seconds() };

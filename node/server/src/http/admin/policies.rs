@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsSection, SettingsTestResult};
 use symbolon_core::admin::SetPolicies;
-use symbolon_core::ask::{Actor, Receipt};
+use symbolon_core::ask::Receipt;
 use symbolon_core::config::Policies;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Group, Profile, View};
@@ -53,7 +53,7 @@ pub(in crate::http) async fn save(
     replaces: bool,
     wait: &Wait,
 ) -> Result<Receipt, ApiError> {
-    let author = if let Actor::User(user) = &admin.0 { Some(user.clone()) } else { None };
+    let author = admin.0.user().map(str::to_owned);
     let ((), receipt) = change(app, admin, SetPolicies { values: json!(values), replaces, author }, wait).await?;
     Ok(receipt)
 }

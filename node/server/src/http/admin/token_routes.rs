@@ -103,7 +103,7 @@ pub(super) fn permissions(view: &View, method: &Method, route: &str, target: &st
     match need_of(method, route).unwrap_or(NO_TOKEN) {
         Always(permissions) => permissions,
         ChangeUser if view.find_user(target).is_some_and(|user| view.has_role(&user)) => &[ADMINISTRATORS],
-        RenameGroup if view.confers_role(target) => &[ADMINISTRATORS],
+        RenameGroup if view.confers_role(view.group_key(target)) => &[ADMINISTRATORS],
         ChangeUser | RenameGroup => &[Change],
         Section if matches!(target, "pages" | "policies") => &[SETTINGS],
         // The mail server receives the password links of help desk members, but never those of administrators.
