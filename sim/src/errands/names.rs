@@ -50,7 +50,7 @@ impl Caller {
         let usurper = RenameGroup { group: GROUPS[0].into(), name: ADMINS.into() };
         ensure!(probe.ask(usurper).is_err(), "a group can take the name of the administrators' group");
 
-        let Some(browser) = browser.filter(|_| self.may_use(App::Wiki)) else { return Ok(()) };
+        let Some(browser) = browser.filter(|browser| self.may_use(App::Wiki, browser.factors)) else { return Ok(()) };
         self.expect_names(&browser, &self.name(), GROUPS[0]).context("an app that was not switched")?;
         let switch =
             |is_on: bool| EditClient { id: App::Wiki.to_string(), profile: json!({ "current_names": is_on }) };

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::pattern::Pattern;
 
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
     include_str!("../../texts/messages/admin.toml"),
     include_str!("../../texts/messages/cluster.toml"),
     include_str!("../../texts/messages/http.toml"),

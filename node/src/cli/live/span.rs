@@ -24,11 +24,6 @@ pub(super) fn parse(text: &str) -> Result<Duration, String> {
     ms.map(Duration::from_millis).ok_or_else(|| "expected a duration from 1ms to 7d, such as 60s or 5m".to_owned())
 }
 
-/// Parses the lifetime of an API token. The node checks its limits.
-pub(super) fn parse_lifetime(text: &str) -> Result<Duration, String> {
-    parse_ms(text).map(Duration::from_millis).ok_or_else(|| "expected a duration such as 12h or 90d".to_owned())
-}
-
 /// Parses the lifetime of a credential. The node checks its range.
 pub(super) fn parse_lifetime(text: &str) -> Result<Duration, String> {
     let problem = || "expected a duration such as 12h or 7d (units: s, m, h, d, w)".to_owned();
