@@ -1,4 +1,4 @@
-//! Errands about required two-factor authentication. Each restores the default policies before it ends.
+//! Errands about required two-factor authentication and password checks. Each restores the default policies before it ends.
 
 use data_encoding::BASE32_NOPAD;
 use symbolon_core::admin::{EditGroup, ResetFactors, SetMembership, SetPolicies};
@@ -101,7 +101,17 @@ impl Caller {
             self.ledger.present_under_policy(&self.probe())?;
             self.restore_policies().await?;
         }
-        Ok(())
+        self.require_strong_passwords().await
+    }
+
+    /// Under a password policy, an administrator cannot assign a common password.
+    async fn require_strong_passwords(&mut self) -> Result<()> {
+        self.ask(policies(json!({ "check_passwords": true }))).await?;
+        self.replica.await_agreement().await;
+        let accepts = |password| self.probe().ask(new_user("password-probe", password, json!({}))).is_ok();
+        ensure!(accepts("kettle orbit mango"), "a password policy refused a passphrase");
+        ensure!(!accepts("password1234"), "a common password was accepted under a password policy");
+        self.restore_policies().await
     }
 
     /// A new member of a group that requires two factors enrols, loses the factor, and enrols again with a link.

@@ -7,6 +7,9 @@ use super::member::{CatalogueEntry, bug};
 use crate::worlds::quick::Planted::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
+    bug("password-policy-ignored", Core(PasswordPolicyIgnored), InWhole(plan!("regressions/two-factor-policy")))
+        .does("An administrator can assign a common password although a password policy is set.")
+        .breaks("manual: password checks"),
     bug("later-policy-wins", Core(LaterPolicyWins), InWhole(plan!("regressions/two-factor-policy")))
         .does("Of two concurrent policies, the later one applies even if it is laxer.")
         .breaks("guarantee: a partition never weakens a policy"),
