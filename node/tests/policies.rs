@@ -149,6 +149,24 @@ async fn invitation_and_reset_link_continue_with_the_enrolment() {
 }
 
 #[tokio::test]
+async fn link_from_a_help_desk_token_permits_no_enrolment_even_if_an_administrator_owns_it() {
+    let world = world().await;
+    guard(&world, "bob", 0).await;
+    for (role, status) in [("help-desk", 403), ("admin", 200)] {
+        let body = json!({ "name": role, "role": role });
+        let created = world.json("POST", "/api/admin/tokens", Some(body)).await.expect(201).json();
+        let bearer = format!("Bearer {}", created["token"].as_str().expect("a token"));
+        let reset = hyper::Request::post("/api/admin/users/bob/reset").header("authorization", bearer);
+        let mut bob = Browser::new(&world);
+        let made = bob.send(reset, String::new()).await.expect(201).json();
+        let path = made["link"].as_str().and_then(|link| link.strip_prefix("https://id.example")).expect("a link");
+        let (id, password) = (open(&mut bob, path).await, format!("{NEW_PASSWORD} {role}"));
+        let used = bob.post("/ui/link", &[("link", id.as_str()), ("new", password.as_str())]).await.expect(303);
+        follow(&mut bob, used).await.expect(status);
+    }
+}
+
+#[tokio::test]
 async fn configuration_requires_two_factors_without_a_cluster_policy() {
     let world =
         World::of(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_POLICIES__TWO_FACTOR", "administrators")]).await;

@@ -7,7 +7,7 @@ use minicbor::{Decode, Encode};
 use super::{Letter, LinkFault, Maker};
 use crate::ask::Stop;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, KnownCutoffs, Names, Subject, TokenStatus, View};
+use crate::state::{DataKey, KnownCutoffs, Names, Permission, Subject, TokenStatus, View};
 use crate::time::Wall;
 
 /// The state of a link's dependencies when it was created.
@@ -116,6 +116,12 @@ impl Letter {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether the link was created with an API token that has only the help desk's rights.
+    pub(super) fn is_from_help_desk_token(&self, view: &View) -> bool {
+        let id = self.dependencies.as_ref().and_then(|dependencies| dependencies.api_token.as_deref());
+        id.and_then(|id| view.token_access(id)).is_some_and(|access| access.check(Permission::Change).is_err())
     }
 
     /// Whether the creator has had their role without interruption since the link was created.

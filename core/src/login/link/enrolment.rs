@@ -32,7 +32,7 @@ impl Letter {
     pub(super) fn permits_enrolment(&self, view: &View) -> bool {
         match &self.maker {
             Maker::Operator => true,
-            Maker::Person { user, .. } => view.is_admin(user),
+            Maker::Person { user, .. } => view.is_admin(user) && !self.is_from_help_desk_token(view),
             Maker::Forgotten => false,
         }
     }
