@@ -8,7 +8,8 @@ use symbolon_core::ask::{Attested, Change, Context, Inquiry, Known, Outcome, Que
 use symbolon_core::config::{Config, Upstream, Without};
 use symbolon_core::login::LogIn;
 use symbolon_core::state::{
-    Capability, Client, Group, MAX_ALIASES, Membership, Namespace, PeopleIndex, PeopleSlice, ProfileSource, View,
+    Capability, Client, Group, MAX_ALIASES, Membership, Namespace, PeopleIndex, PeopleSlice, Profile, ProfileSource,
+    View,
 };
 
 use crate::common::cluster::Cluster;
@@ -160,6 +161,15 @@ fn recreated_user_or_group_inherits_no_concurrent_rename() {
     add_group(&mut cluster, 0, "staff").expect("the name is free");
     let view = view(&cluster);
     assert_eq!((view.find_user("anna"), view.user_name("eva"), view.group_name("staff")), (None, "eva", "staff"));
+}
+
+#[test]
+fn password_must_not_be_based_on_a_new_name() {
+    let mut cluster = cluster();
+    cluster.ask(0, user("eva", "kjartansdottir")).expect("a free name");
+    let (renamed, profile) = (view(&cluster), Profile::default());
+    assert!(renamed.check_new_password("eva", &profile, "kjartansdottir").is_err());
+    assert!(renamed.check_new_password("tom", &profile, "kjartansdottir").is_ok());
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::MIN_PASSWORD_CHARS;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::name::password_form;
-use crate::state::{Profile, View};
+use crate::state::{Namespace, Profile, View};
 
 /// Common passwords in lowercase, one per line, sorted by byte value.
 const COMMON: &str = include_str!("../../data/common-passwords/list.txt");
@@ -71,7 +71,10 @@ impl View {
     pub fn check_new_password(&self, user: &str, profile: &Profile, password: &str) -> Result<(), Weakness> {
         let Profile { name, given_name, family_name, middle_name, nickname, email, .. } = profile;
         let names = [name, given_name, family_name, middle_name, nickname, email].into_iter().flatten();
-        let names: Vec<&str> = names.map(String::as_str).chain([user]).collect();
+        let mut names: Vec<&str> = names.map(String::as_str).chain([user]).collect();
+        for alias in self.aliases_of(Namespace::Users, user) {
+            names.push(alias.name.as_str());
+        }
         check_password(password, self.min_password_chars(), &names)
     }
 
