@@ -63,6 +63,7 @@ async fn each_role_and_grant_opens_only_its_routes() {
     let lines = log["lines"].as_array().expect("lines");
     assert!(lines.iter().any(|line| line["action"] == "edit_group"), "{log}");
     assert!(lines.iter().all(|line| line["actor"].as_str().is_some_and(|actor| actor.starts_with("token plain ("))));
+    call(&world, &tokens[0], "DELETE", &format!("/api/admin/tokens/{}", tokens[2]), &Value::Null).await.expect(403);
     for path in ["/api/admin/tokens", "/api/admin/audit?limit=1000"] {
         let text = html(&call(&world, &tokens[0], "GET", path, &Value::Null).await.expect(200));
         assert!(tokens.iter().all(|token| !text.contains(&token[token.len() - 43..])) && !text.contains("/ui/link/"));

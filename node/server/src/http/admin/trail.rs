@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
+use symbolon_core::admin::API_TOKEN_PREFIX;
 use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::login::{Session, client_in_trail};
 use symbolon_core::oauth::{Authorization, Authorize, CheckLogoutRedirect, RejectedRedirect};
@@ -143,7 +144,11 @@ impl App {
         }
     }
 
-    fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, subject: String, why: &str) {
+    fn write_refusal(&self, left_out: u64, actor: &Actor, action: &'static str, mut subject: String, why: &str) {
+        // The subject is often the request's path, in which a caller may have put a whole API token instead of its ID.
+        if let Some(start) = subject.find(API_TOKEN_PREFIX) {
+            subject.truncate(start + API_TOKEN_PREFIX.len());
+        }
         if left_out > 0 {
             let line = AuditEntry {
                 action: SUPPRESSED_REFUSALS.into(),
