@@ -22,6 +22,8 @@ pub(super) struct AccountFile {
     pub contact: String,
     /// The directory URL of the CA that issued the stored certificate.
     pub issued_by: Option<String>,
+    /// The names to which `retry_after_ms` applies.
+    pub names: Vec<String>,
     /// The end of the CA's latest `Retry-After`, in Unix milliseconds.
     pub retry_after_ms: u64,
     /// The times of the latest failed validations, oldest first, in Unix milliseconds.
@@ -55,6 +57,14 @@ impl AccountFile {
         write_over(path, &bytes, 0o600).map_err(|problem| format!("cannot write the ACME account file: {problem}"))
     }
 
+    /// Discards a `Retry-After` that was received for other names, because CAs limit certificates per set of names.
+    pub fn set_names(&mut self, names: &[String]) {
+        if self.names.as_slice() != names {
+            self.names = names.to_vec();
+            self.retry_after_ms = 0;
+        }
+    }
+
     pub fn count_failed_validation(&mut self, now: Wall) {
         self.failed_validations_ms.push(now.0);
         let excess = self.failed_validations_ms.len().saturating_sub(schedule::MAX_FAILED_VALIDATIONS);
@@ -66,5 +76,20 @@ impl AccountFile {
     pub fn earliest_order(&self, now: Wall) -> Wall {
         let limits = [Wall(self.retry_after_ms), schedule::after_validations(&self.failed_validations_ms)];
         limits.into_iter().filter(|at| *at <= now.after(schedule::MAX_RETRY_AFTER)).max().unwrap_or(Wall(0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_applies_only_while_the_names_are_unchanged() {
+        for (name, expected_ms) in [("id.example.org", 9000), ("n6.example.org", 0)] {
+            let names = vec!["id.example.org".to_owned()];
+            let mut file = AccountFile { names, retry_after_ms: 9000, ..AccountFile::default() };
+            file.set_names(&[name.to_owned()]);
+            assert_eq!(file.earliest_order(Wall(1000)).0, expected_ms, "{name}");
+        }
     }
 }

@@ -48,7 +48,8 @@ pub struct Renewer {
 
 impl Renewer {
     pub fn new(state: Arc<AcmeState>, members: Arc<Members>, ca: AcmeCa) -> Renewer {
-        let file = AccountFile::read(&state.settings.acme_account_file(), &state.settings.acme.directory);
+        let mut file = AccountFile::read(&state.settings.acme_account_file(), &state.settings.acme.directory);
+        file.set_names(&state.settings.acme.names);
         let own = members.view().identity.node;
         let rank = members.others().into_iter().filter(|member| *member < own).count();
         let paused_until = members.now().after(schedule::stagger(rank));
