@@ -81,6 +81,15 @@ fn svg_with_active_or_external_content_is_refused() {
 }
 
 #[test]
+fn svg_that_is_slow_to_parse_is_refused() {
+    let nested = |depth: usize| format!("{}{}", "<g>".repeat(depth), "</g>".repeat(depth));
+    let declarations: String = (0..500).map(|number| format!(" xmlns:n{number}='urn:a'")).collect();
+    assert!(parse(&svg(&nested(20).repeat(50))).is_ok());
+    assert!(parse(&svg(&nested(1000))).is_err());
+    assert!(parse(&svg(&format!("<g{declarations}>{}</g>", "<g/>".repeat(500)))).is_err());
+}
+
+#[test]
 fn self_contained_svg_is_accepted() {
     let doctype =
         r#"<!DOCTYPE svg PUBLIC "-//W3C//DTD SVG 1.1//EN" "http://www.w3.org/Graphics/SVG/1.1/DTD/svg11.dtd">"#;

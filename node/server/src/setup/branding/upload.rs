@@ -14,6 +14,9 @@ const ACTIVE_ELEMENTS: [&str; 7] = ["script", "foreignObject", "iframe", "embed"
 const HTML_NAMESPACE: &str = "http://www.w3.org/1999/xhtml";
 /// The data URLs that an image may embed. They cannot contain code.
 const EMBEDDED: [&str; 5] = ["data:image/png", "data:image/jpeg", "data:image/webp", "data:image/gif", "data:font/"];
+/// For each element, the parser visits all ancestors and copies their namespace declarations, which takes quadratic
+/// time. This limits the total number of such steps.
+const MAX_PARSER_STEPS: usize = 200_000;
 
 impl Logo {
     /// Validates an uploaded image of at most `max_bytes`, and detects its media type from its content.
@@ -49,9 +52,15 @@ fn check_svg(text: &str) -> Result<(), String> {
     let config = ParserConfig::new().cdata_to_characters(true).allow_multiple_root_elements(false);
     // The text of all style elements is checked together, since comments and child elements can split it.
     let (mut style_depth, mut css) = (0_usize, String::new());
+    let (declarations, mut depth, mut steps) = (text.matches("xmlns").count(), 0_usize, 0_usize);
     for event in config.create_reader(text.trim_start_matches('\u{feff}').as_bytes()) {
         match event.map_err(|error| format!("the SVG image is not valid XML: {error}"))? {
             XmlEvent::StartElement { name, attributes, .. } => {
+                depth += 1;
+                steps += depth + declarations;
+                if steps > MAX_PARSER_STEPS {
+                    return Err("the SVG image is too complex: simplify it, or use a PNG image".into());
+                }
                 let is_active = ACTIVE_ELEMENTS.iter().any(|known| known.eq_ignore_ascii_case(&name.local_name));
                 if is_active || name.namespace.as_deref() == Some(HTML_NAMESPACE) {
                     return Err(active(&name.local_name));
@@ -62,7 +71,10 @@ fn check_svg(text: &str) -> Result<(), String> {
                 style_depth += usize::from(name.local_name == "style");
                 attributes.iter().try_for_each(check_attribute)?;
             }
-            XmlEvent::EndElement { .. } => style_depth = style_depth.saturating_sub(1),
+            XmlEvent::EndElement { .. } => {
+                depth = depth.saturating_sub(1);
+                style_depth = style_depth.saturating_sub(1);
+            }
             XmlEvent::Characters(text) if style_depth > 0 => css.push_str(&text),
             XmlEvent::ProcessingInstruction { name, .. } if name == "xml-stylesheet" => return Err(external(&name)),
             _ => {}
