@@ -178,7 +178,10 @@ async fn section_from_the_environment_is_read_only() {
     let world = World::of(directory(), &with(&OPTIONS, &[("SYMBOLON_PAGES__NAME", "Local")])).await;
     let mut alice = administrator(&world).await;
     let page = html(&alice.get("/ui/settings").await.expect(200));
-    assert!(page.contains("symbolon settings adopt pages") && !page.contains("name=\"action\""), "{page}");
+    assert!(page.contains("symbolon settings adopt pages") && !page.contains("value=\"save\""), "{page}");
+    assert!(page.contains("value=\"test\""), "{page}");
+    let tested = html(&alice.post("/ui/settings", &[("action", "test")]).await.expect(200));
+    assert!(tested.contains("data-result=\"passed\"") && tested.contains("value=\"Local\""), "{tested}");
     alice.post("/ui/settings", &[("name", "Cluster")]).await.expect(409);
 }
 

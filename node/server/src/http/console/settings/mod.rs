@@ -66,6 +66,11 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
 async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Option<Bytes>) -> Page {
     let section = stored(console, form)?;
     let mut draft = Draft::read(console, form, fields, file);
+    if section.source == "file" && fields.get("action") == Some("test") {
+        // A read-only form submits no values. It is shown again with those of the file.
+        draft = Draft::of(section.values.clone());
+        draft.test_input = fields.get(draft::TEST_INPUT).unwrap_or_default().trim().to_owned();
+    }
     // Conflicting lists of allowed groups appear as an empty one. Submitting that must not open the provider to all.
     if !section.values.contains_key("allowed_groups") {
         draft.values.retain(|key, value| key != "allowed_groups" || !value.is_null());
@@ -110,7 +115,9 @@ async fn test(
 ) -> Result<Response, ApiError> {
     let admin = Admin::judged(&console.app, &console.session, &console.path)?;
     let input = |area| Some(draft.test_input.clone()).filter(|input| form.area == area && !input.is_empty());
-    let body = SettingsTestBody { values: draft.changes(), to: input(Area::Mail), user: input(Area::Directory) };
+    // Without values, each node tests the section that is in effect there.
+    let values = if section.source == "file" { Default::default() } else { draft.changes() };
+    let body = SettingsTestBody { values, to: input(Area::Mail), user: input(Area::Directory) };
     let result = admin::settings_test::test(&console.app, admin, &form.section(), body).await?;
     Ok(page::render(console, form, section, draft, Outcome::Tested(result), ""))
 }
