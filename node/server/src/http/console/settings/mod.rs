@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::body::Bytes;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
+use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 
 use self::draft::Draft;
 use self::form::{Area, Form};
@@ -24,6 +25,7 @@ use crate::http::admin::{self, Admin};
 use crate::http::middleware::read::{self, FormFields, Wait};
 use crate::http::middleware::routing::{Routes, get};
 use crate::settings::Mode;
+use crate::setup::branding::Logo;
 
 /// A page, or the redirect or error that replaces it.
 type Page = Result<Response, Response>;
@@ -33,7 +35,8 @@ pub(super) fn routes() -> Routes {
     let routes = areas.into_iter().fold(Routes::new(), |routes, area| {
         let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
         let submit = move |console: Console, request: Request| async move {
-            let (fields, file) = read::upload(request).await.map_err(IntoResponse::into_response)?;
+            let upload = read::upload(request).await;
+            let (fields, file) = upload.map_err(|error| unread(&console, area, error))?;
             let form = Form::of(area).with_preset(fields.get("preset"));
             submit(&console, &form, &fields, file).await
         };
@@ -48,6 +51,19 @@ fn stored(console: &Console, form: &Form) -> Result<SettingsSection, Response> {
         true => Ok(SettingsSection::default()),
         false => admin::settings::section(&console.app, &form.section()).map_err(IntoResponse::into_response),
     }
+}
+
+/// The response to a request whose body could not be read. On the site's page, an oversized body is due to the logo.
+fn unread(console: &Console, area: Area, error: ApiError) -> Response {
+    let form = Form::of(area);
+    if area != Area::Site || error.status != 413 {
+        return error.into_response();
+    }
+    let Ok(section) = stored(console, &form) else { return error.into_response() };
+    let (mut draft, problem) = (Draft::of(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
+    draft.problems.insert("logo".to_owned(), console.app.text.say(&problem).into_owned());
+    (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, Outcome::Refused, ""))
+        .into_response()
 }
 
 /// Shows a form. The sign-in is renewed first, because saving requires a recent one.
