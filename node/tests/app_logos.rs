@@ -88,6 +88,7 @@ fn self_contained_svg_is_accepted() {
         svg(r##"<linearGradient id="a"/><g fill="url(#a)" transform="scale(2)"/><use xlink:href="#a"/>"##),
         svg("<style>.a { fill: url('#a') }</style><text>R &amp; D</text>"),
         svg(r#"<image href="data:image/png;base64,AAAA"/>"#),
+        svg(r#"<image href="data:image/jpg;base64,AAAA"/>"#),
         format!("\u{feff}<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{doctype}\n{}", svg("")),
     ] {
         assert_eq!(parse(&image), Ok("image/svg+xml"), "{image}");

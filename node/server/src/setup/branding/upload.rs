@@ -13,7 +13,8 @@ const SVG: &str = "image/svg+xml";
 const ACTIVE_ELEMENTS: [&str; 7] = ["script", "foreignObject", "iframe", "embed", "object", "handler", "listener"];
 const HTML_NAMESPACE: &str = "http://www.w3.org/1999/xhtml";
 /// The data URLs that an image may embed. They cannot contain code.
-const EMBEDDED: [&str; 5] = ["data:image/png", "data:image/jpeg", "data:image/webp", "data:image/gif", "data:font/"];
+const EMBEDDED: [&str; 6] =
+    ["data:image/png", "data:image/jpeg", "data:image/jpg", "data:image/webp", "data:image/gif", "data:font/"];
 
 impl Logo {
     /// Validates an uploaded image of at most `max_bytes`, and detects its media type from its content.
