@@ -14,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::body::Bytes;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
+use symbolon_core::state::MAX_SITE_LOGO_BYTES;
 
 use self::draft::Draft;
 use self::form::{Area, Form};
@@ -24,6 +25,7 @@ use crate::http::admin::{self, Admin};
 use crate::http::middleware::read::{self, FormFields, Wait};
 use crate::http::middleware::routing::{Routes, get};
 use crate::settings::Mode;
+use crate::setup::branding::Logo;
 
 /// A page, or the redirect or error that replaces it.
 type Page = Result<Response, Response>;
@@ -33,7 +35,8 @@ pub(super) fn routes() -> Routes {
     let routes = areas.into_iter().fold(Routes::new(), |routes, area| {
         let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
         let submit = move |console: Console, request: Request| async move {
-            let (fields, file) = read::upload(request).await.map_err(IntoResponse::into_response)?;
+            let upload = read::upload(request).await;
+            let (fields, file) = upload.map_err(|error| unread(&console, area, error))?;
             let form = Form::of(area).with_preset(fields.get("preset"));
             submit(&console, &form, &fields, file).await
         };
@@ -48,6 +51,19 @@ fn stored(console: &Console, form: &Form) -> Result<SettingsSection, Response> {
         true => Ok(SettingsSection::default()),
         false => admin::settings::section(&console.app, &form.section()).map_err(IntoResponse::into_response),
     }
+}
+
+/// The response to a request whose body could not be read. On the site's page, an oversized body is due to the logo.
+fn unread(console: &Console, area: Area, error: ApiError) -> Response {
+    let form = Form::of(area);
+    if area != Area::Site || error.status != 413 {
+        return error.into_response();
+    }
+    let Ok(section) = stored(console, &form) else { return error.into_response() };
+    let (mut draft, problem) = (Draft::of(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
+    draft.problems.insert("logo".to_owned(), console.app.text.say(&problem).into_owned());
+    (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, Outcome::Refused, ""))
+        .into_response()
 }
 
 /// Shows a form. The sign-in is renewed first, because saving requires a recent one.
@@ -66,6 +82,11 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
 async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Option<Bytes>) -> Page {
     let section = stored(console, form)?;
     let mut draft = Draft::read(console, form, fields, file);
+    if section.source == "file" && fields.get("action") == Some("test") {
+        // A read-only form submits no values. It is shown again with those of the file.
+        draft = Draft::of(section.values.clone());
+        draft.test_input = fields.get(draft::TEST_INPUT).unwrap_or_default().trim().to_owned();
+    }
     // Conflicting lists of allowed groups appear as an empty one. Submitting that must not open the provider to all.
     if !section.values.contains_key("allowed_groups") {
         draft.values.retain(|key, value| key != "allowed_groups" || !value.is_null());
@@ -110,7 +131,9 @@ async fn test(
 ) -> Result<Response, ApiError> {
     let admin = Admin::judged(&console.app, &console.session, &console.path)?;
     let input = |area| Some(draft.test_input.clone()).filter(|input| form.area == area && !input.is_empty());
-    let body = SettingsTestBody { values: draft.changes(), to: input(Area::Mail), user: input(Area::Directory) };
+    // Without values, each node tests the section that is in effect there.
+    let values = if section.source == "file" { Default::default() } else { draft.changes() };
+    let body = SettingsTestBody { values, to: input(Area::Mail), user: input(Area::Directory) };
     let result = admin::settings_test::test(&console.app, admin, &form.section(), body).await?;
     Ok(page::render(console, form, section, draft, Outcome::Tested(result), ""))
 }
