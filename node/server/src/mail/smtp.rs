@@ -45,6 +45,8 @@ const SENDER_REJECTED: &str = "rejected the sender address in mail.from";
 const GOODBYE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The longest part of a server's reply that is shown, in characters.
 const MAX_REPLY_CHARS: usize = 300;
+/// Shorter passwords are not redacted: they occur in unrelated text, where a redaction would reveal them.
+const MIN_REDACTED_BYTES: usize = 6;
 
 /// Why the mail server cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -227,7 +229,26 @@ impl SmtpRelay {
         offered.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
         let credentials = Credentials::new(self.user.as_str(), self.password.as_str());
         let known = client.authenticate(&credentials, &offered).await.map(drop);
-        known.map_err(|e| self.refused("rejected the credentials of mail.user", e))
+        known.map_err(|mut error| {
+            if let mail_send::Error::UnexpectedReply(reply) | mail_send::Error::AuthenticationFailed(reply) =
+                &mut error
+            {
+                reply.message = self.without_password(&reply.message);
+            }
+            self.refused("rejected the credentials of mail.user", error)
+        })
+    }
+
+    /// Redacts the password from a reply that quotes it, as text or in the encoding of AUTH PLAIN or AUTH LOGIN.
+    fn without_password(&self, reply: &str) -> String {
+        let password = self.password.as_str();
+        if password.len() < MIN_REDACTED_BYTES {
+            return reply.to_owned();
+        }
+        let plain = Zeroizing::new(format!("\0{}\0{password}", self.user));
+        let encoded = [plain.as_str(), password].map(|form| Zeroizing::new(STANDARD.encode(form)));
+        let redacted = reply.replace(encoded[0].as_str(), "(redacted)").replace(encoded[1].as_str(), "(redacted)");
+        redacted.replace(password, "(redacted)")
     }
 
     async fn present_token(
