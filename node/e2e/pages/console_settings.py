@@ -154,6 +154,14 @@ def accept(user: Person, link: str) -> None:
     user.see("My apps")
 
 
+def stop(stage: Stage, *nodes: Node) -> None:
+    """Stops nodes after closing all pages, whose pending requests would otherwise fail."""
+    for context in stage.browser.contexts:
+        context.close()
+    for node in nodes:
+        node.end()
+
+
 @scene("settings made in the browser outlive their node and reach a new one", plain=False)
 def cluster_settings(stage: Stage, person: Person) -> None:
     proxy, post = Proxy(), Post()
@@ -179,7 +187,7 @@ def cluster_settings(stage: Stage, person: Person) -> None:
     phone = require_two_factors(person)
     link = invite(person, post, "eva")
 
-    first.end()
+    stop(stage, first)
     fourth = join("settings-4", second)
     proxy.lead_to(fourth)
     admin = visitor(stage, fourth, person.name)
@@ -212,8 +220,7 @@ def cluster_settings(stage: Stage, person: Person) -> None:
     olga.give_password()
     olga.page.wait_for_url(f"{proxy.origin}/ui/account")
     olga.see("olga")
-    for node in (second, third, fourth, office):
-        node.end()
+    stop(stage, second, third, fourth, office)
 
 
 @scene("settings from a node's own configuration are read-only", plain=False)
@@ -224,6 +231,7 @@ def overridden_settings(stage: Stage, person: Person) -> None:
     person.read("symbolon settings adopt pages")
     expect(person.page.locator("#name")).to_be_disabled()
     person.look("settings-read-only")
+    stop(stage, person.node)
 
 
 @scene("an administrator uploads a logo")
@@ -310,3 +318,67 @@ def tokens_and_names(stage: Stage, person: Person) -> None:
     submit(tom, "[name=link]")
     tom.page.wait_for_url(lambda url: url != confirmation)
     tom.look("email-confirmed")
+    stop(stage, node)
+
+
+def confirm(person: Person, page: str) -> None:
+    """Checks a confirmation dialog or page, and confirms it."""
+    button = person.page.locator(".confirm button").first
+    button.wait_for()
+    person.look(page)
+    button.click()
+
+
+@scene("an administrator withdraws access and creates an enrolment link", plain=False)
+def withdrawals(stage: Stage, person: Person) -> None:
+    person.node = node = stage.begin_node("withdrawals")
+    for name in (person.name, "ben", "eva"):
+        node.run("user", "add", name, text=PASSWORD + "\n")
+    node.run("group", "join", "admins", "ben")
+    node.run("token", "create", "deploy", "--role", "admin", "--owner", "ben")
+    link = node.run("invitation", "create", "Drivers", "--uses", "3")["link"]
+    administer(person, "/ui/settings/tokens")
+    person.press("Transfer deploy")
+    person.fill("New owner", "eva")
+    person.press("Transfer")
+    person.page.locator("#owner[aria-invalid]").wait_for()
+    person.look("token-transfer-wrong")
+    person.fill("New owner", person.name)
+    person.press("Transfer")
+    person.read(f"Owner: {person.name}")
+    person.press("Revoke deploy")
+    confirm(person, "token-revoke")
+    person.read("The API token was revoked.")
+
+    person.open("/ui/invitations")
+    person.press("Revoke Drivers")
+    confirm(person, "invitation-revoke")
+    person.read("The invitation was revoked.")
+    eva = visitor(stage, node, "eva")
+    eva.open(link)
+    eva.read("The invitation was used up or revoked.")
+    eva.look("invitation-closed")
+
+    node.run("group", "set", "finance", "description=Accounting")
+    node.run("group", "join", "finance", "eva")
+    node.run("settings", "set", "policies", "two_factor_groups=finance", "two_factor_grace_days=0")
+    eva.open("/ui/account")
+    eva.give_password()
+    eva.read("you need an enrolment link")
+    eva.look("enrolment-needs-link")
+    person.open("/ui/people/eva")
+    person.press("Check access")
+    person.press("Create an enrolment link")
+    confirm(person, "enrolment-link-create")
+    link = person.page.locator(".once .big code").inner_text()
+    person.look("enrolment-link-created")
+    eva.open(link)
+    eva.look("enrolment-link")
+    eva.press("Sign in")
+    eva.give_password()
+    eva.press("Set up an authenticator app")
+    eva.see("Set up your authenticator app")
+
+    person.open("/ui/audit?failures=true")
+    person.look("audit-failures")
+    stop(stage, node)

@@ -398,7 +398,7 @@ class Stage:
             scene.play(self)
         except Exception as error:
             last = traceback.extract_tb(error.__traceback__)
-            at = next((frame for frame in last if frame.filename.endswith("scenes.py") and frame.name != "play"), last[-1])
+            at = next((frame for frame in reversed(last) if Path(frame.filename).name.startswith(("scenes", "console"))), last[-1])
             self.complain(f"line {at.lineno}, {at.line}: {str(error).strip().splitlines()[0]}")
             for context in self.browser.contexts:
                 for page in context.pages:
