@@ -382,3 +382,25 @@ def withdrawals(stage: Stage, person: Person) -> None:
     person.open("/ui/audit?failures=true")
     person.look("audit-failures")
     stop(stage, node)
+
+
+@scene("a user enrols with a passkey and continues to the page that they wanted", plain=False)
+def passkey_enrolment(stage: Stage, person: Person) -> None:
+    person.node = node = stage.begin_node("enrolment")
+    node.run("user", "add", person.name, text=PASSWORD + "\n")
+    node.run("settings", "set", "policies", "two_factor=everyone")
+    devices = person.context.new_cdp_session(person.page)
+    devices.send("WebAuthn.enable")
+    options = {"protocol": "ctap2", "transport": "internal", "hasResidentKey": True, "hasUserVerification": True}
+    devices.send("WebAuthn.addVirtualAuthenticator", {"options": {**options, "isUserVerified": True}})
+    administer(person, "/ui/settings/policies")
+    person.press("Create a passkey")
+    person.see("Your recovery codes")
+    assert person.page.locator("#codes").inner_text().split(), "there are no recovery codes"
+    person.look("enrolment-codes")
+    person.press("I have saved them")
+    person.see("Policies")
+    person.open("/ui/account")
+    person.read("Two-factor authentication is required for your account")
+    person.look("account-required")
+    stop(stage, node)
