@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
 use symbolon_core::ask::{Refusal, at_once};
-use symbolon_core::config::{Config, Upstream, Without};
+use symbolon_core::config::{Config, MAX_LOCAL_SECTIONS, Upstream, Without};
 use symbolon_core::login::{LogInFromUpstream, LoggedIn, OpenSession, UpstreamFault, Vouched};
 use symbolon_core::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SettingValue};
 use symbolon_core::testkit;
@@ -308,4 +308,14 @@ fn own_provider_overrides_that_of_the_cluster_and_is_reported_if_it_differs() {
         assert_eq!(offered(&cluster, 1).iter().map(|own| &*own.title).collect::<Vec<_>>(), [title]);
         assert_eq!(cluster.nodes[0].view.differing_sections().into_keys().collect::<Vec<_>>(), differing);
     }
+}
+
+#[test]
+fn record_announces_a_bounded_number_of_overridden_sections() {
+    let mut cluster = with_provider();
+    let local_sections = (0..=MAX_LOCAL_SECTIONS).map(|number| (format!("upstream.p{number}"), 1)).collect();
+    cluster.reconfigure(1, Config { local_sections, ..Config::clone(&cluster.nodes[1].config) });
+    cluster.run_ms(5_000);
+    let announced = cluster.nodes[0].view.nodes.values().map(|record| record.local_sections.len());
+    assert_eq!(announced.max(), Some(MAX_LOCAL_SECTIONS));
 }

@@ -256,6 +256,8 @@ fn a_running_node_takes_up_some_options_and_names_all_others() {
         let default = option.default.unwrap_or_default();
         let changed = match option.kind {
             OptionKind::Number { .. } if option.key == "tokens.stay_ttl_s" => "0".to_owned(),
+            OptionKind::Number { .. } if option.key == "policies.two_factor_grace_days" => "0".to_owned(),
+            OptionKind::List if option.key == "policies.two_factor_groups" => "other".to_owned(),
             OptionKind::Number { .. } => (default.parse::<u64>().expect("a number") + 1).to_string(),
             OptionKind::Flag => "true".to_owned(),
             OptionKind::Choice(words) => (*words.iter().find(|word| **word != default).expect("another")).to_owned(),

@@ -113,7 +113,8 @@ fn untranslated(sources: &[Source], is_known: impl Fn(&str) -> bool) -> Vec<Stri
     };
     let mut findings = Vec::new();
     for source in sources.iter().filter(|source| source.is_rust() && is_place(&source.path)) {
-        for literal in source::literals(&source.text).into_iter().filter(|literal| is_message(source, literal)) {
+        let product = source.text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
+        for literal in source::literals(product).into_iter().filter(|literal| is_message(source, literal)) {
             let said = filled(&literal.text);
             if !is_known(said.trim()) {
                 findings.push(format!("{}:{}: {said:?}", source.path, literal.line));
@@ -188,6 +189,9 @@ fn each_sentence_of_a_recipe_has_its_translations() {
     assert!(findings.is_empty(), "translate these in node/server/texts/messages/:\n{}", findings.join("\n"));
 }
 
+/// Messages that only older releases produce. They stay in the catalog, because language files may name them.
+const RETIRED: &[&str] = &["the sign-in could not be completed"];
+
 #[test]
 fn no_translation_outlives_its_sentence() {
     let places = |source: &&Source| PLACES.iter().chain(PARTLY_SHOWN).any(|place| source.path.starts_with(place));
@@ -203,7 +207,7 @@ fn no_translation_outlives_its_sentence() {
     let mut findings = Vec::new();
     for english in messages() {
         let longest = english.split(['{', '}']).step_by(2).max_by_key(|part| part.len()).unwrap_or_default();
-        if !said.contains(longest.trim_matches([' ', '"'])) {
+        if !said.contains(longest.trim_matches([' ', '"'])) && !RETIRED.contains(&&*english) {
             findings.push(english);
         }
     }
@@ -216,7 +220,10 @@ fn no_translation_outlives_its_sentence() {
 /// Questions that change nothing, and whose refusal leaves no audit line.
 const WITHOUT_A_LINE: &[&str] = &[
     "ask_for_passkey",
+    "begin_authenticator_enrolment",
+    "begin_passkey_enrolment",
     "continue_session",
+    "demand_second_factor",
     "find_way_back",
     "has_ended",
     "keep_in_browser",
@@ -224,9 +231,14 @@ const WITHOUT_A_LINE: &[&str] = &[
     "list_session",
     "mail_link",
     "new_passkey_by_link",
+    "read_email_link",
+    "read_enrolment",
+    "read_enrolment_link",
+    "read_invitation",
     "read_link",
     "read_ticket",
     "remember_browser",
+    "resume_enrolment",
     "session",
     "trust_browser",
     "why",
@@ -235,11 +247,10 @@ const WITHOUT_A_LINE: &[&str] = &[
 #[test]
 fn each_deed_has_a_sentence_in_the_audit_log() {
     let (mut missing, mut seen) = (Vec::new(), 0);
-    let teller = concat!(
-        include_str!("../server/src/http/console/line/mod.rs"),
-        include_str!("../server/src/http/console/line/apps.rs")
-    );
-    for source in source::project().iter().filter(|source| source.path.starts_with("core/src/")) {
+    let project = source::project();
+    let lines = project.iter().filter(|source| source.path.starts_with("node/server/src/http/console/line/"));
+    let teller: String = lines.map(|source| source.text.as_str()).collect();
+    for source in project.iter().filter(|source| source.path.starts_with("core/src/")) {
         let questions = source
             .text
             .split("\nimpl ")

@@ -33,7 +33,7 @@ async fn address_changes_only_by_posting_the_mailed_link() {
     bob.post(EMAIL, &[("email", "new@example.org")]).await.expect(303);
     assert!(html(&bob.get("/ui/account").await).contains("/ui/account/email/cancel"));
     let arrived = server.next().await;
-    assert_eq!(arrived.to, "new@example.org");
+    assert_eq!(arrived.to, "TO:<new@example.org>");
     let [text, _] = arrived.parts();
     let path = text.lines().find_map(|line| line.strip_prefix(ISSUER)).expect("a link");
     let link = value(&html(&reader.get(path).await.expect(200)), "link");
@@ -41,7 +41,7 @@ async fn address_changes_only_by_posting_the_mailed_link() {
 
     reader.post("/ui/confirm-email", &[("link", &link)]).await.expect(200);
     assert_eq!(stored(&world).await, json!(["new@example.org", true]));
-    assert_eq!(server.next().await.to, "old@example.org");
+    assert_eq!(server.next().await.to, "TO:<old@example.org>");
     reader.post("/ui/confirm-email", &[("link", &link)]).await.expect(410);
 
     for status in [303, 303, 303, 303, 429] {

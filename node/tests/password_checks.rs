@@ -56,7 +56,9 @@ async fn the_admin_api_warns_without_a_policy_and_refuses_with_one() {
     // The stored password is not checked again.
     assert_eq!(assign(&world, WEAK[0], 200).await["changed"], false);
     let form = [("request", "to=/ui/account"), ("username", "torvund"), ("password", WEAK[0])];
-    Browser::new(&world).post("/ui/sign-in", &form).await.expect(303);
+    let mut browser = Browser::new(&world);
+    browser.post("/ui/sign-in", &form).await;
+    browser.get("/api/auth/session").await.expect(200);
 
     set_policy(&world, json!({})).await;
     assign(&world, WEAK[2], 200).await;

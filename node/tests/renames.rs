@@ -79,15 +79,15 @@ fn commands_rename_and_accept_new_group_names_in_lists() {
     let node = Solo::start("");
     let run = |command: &str| node.tells(&command.split(' ').collect::<Vec<_>>(), "");
     for command in [
-        "group add staff",
-        "user add eva --no-password --group staff",
+        "group add sales",
+        "user add eva --no-password --group sales",
         "user rename eva anna",
-        "group rename staff crew",
+        "group rename sales crew",
         "user set anna groups=crew",
     ] {
         run(command);
     }
-    assert_eq!(run("user show anna")["groups"], json!(["staff"]));
+    assert_eq!(run("user show anna")["groups"], json!(["sales"]));
     let table = String::from_utf8(node.runs(&["user", "list"], "").stdout).expect("text");
     assert!(table.lines().any(|line| line.starts_with("anna ") && line.ends_with("crew")), "{table}");
     run("user set anna groups-=crew");

@@ -130,10 +130,11 @@ impl NodeHistory {
 
 /// Whether a step of the plan may set this password.
 fn sets(plan: &Plan, password: &str) -> bool {
+    let is_sent = |planned: &str| crate::plan::verb::sent_password(planned) == password;
     plan.steps().any(|step| match &step.verb {
-        Verb::AddUser(add) => add.password.as_deref() == Some(password),
-        Verb::SetPassword(set) => set.password == password,
-        Verb::UseLink(used) => used.password == password,
+        Verb::AddUser(add) => add.password.as_deref().is_some_and(is_sent),
+        Verb::SetPassword(set) => is_sent(&set.password),
+        Verb::UseLink(used) => is_sent(&used.password),
         _ => false,
     })
 }

@@ -20,11 +20,11 @@ impl Check for RevokedInvitations {
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
-        let Observation::Published { after: view, .. } = observation else {
+        if let Observation::Booted { .. } = observation {
             // The disk may have been lost or restored.
             self.published_ms.retain(|(node, _), _| *node != moment.node);
-            return Ok(());
-        };
+        }
+        let Observation::Published { after: view, .. } = observation else { return Ok(()) };
         let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
         for (entry, _) in view.entries.range(all) {
             if view.entries.get(entry).is_some_and(|value| Statement::from_bytes(value.bytes()).is_none()) {

@@ -144,12 +144,14 @@ impl Caller {
         let known = self.replicated_token(owner).await?;
         self.replica.isolate();
         self.replica.pose_at_peer(set_disabled(owner, true));
-        self.replica.pose_at_peer(set_disabled(owner, false));
         self.ask(known.transfer(heir)).await?;
         let new = self.create_api_token(owner, TokenRole::Admin, &[]).await?;
         let new_and_transferred = self.create_api_token(owner, TokenRole::Admin, &[]).await?;
+        self.replica.pose_at_peer(set_disabled(owner, false));
         self.ask(new_and_transferred.transfer(heir)).await?;
         self.replica.rejoin().await;
+        // A slow peer may have decided the second request before the first one was durable.
+        self.ask(set_disabled(owner, false)).await?;
         [known, new, new_and_transferred]
             .iter()
             .try_for_each(|held| self.expect_token_ended(held, "another node concurrently disabled its owner"))

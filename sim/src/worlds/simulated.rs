@@ -42,7 +42,7 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
         errands::configure(&mut config);
     }
     if plan.steps().any(|step| revokes_file_user(&step.verb)) {
-        let (name, password_hash) = (FILE_USER.into(), FILE_PASSWORD.into());
+        let (name, password_hash) = (FILE_USER.into(), crate::plan::verb::sent_password(FILE_PASSWORD));
         config.users.push(StaticUser { name, password_hash, groups: Default::default(), protected: false });
     }
     config

@@ -48,13 +48,16 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<FactorResets>,
     same::<StoredSection>,
     same::<SiteLogo>,
-    same::<ClusterPolicies>,
-    same::<FilePolicyStart>,
-    same::<Enrolments>,
     same::<AppLogo>,
     same::<ApiToken>,
     same::<UserInvitation>,
     same::<InvitationUse>,
+    same::<ClusterPolicies>,
+    same::<FilePolicyStart>,
+    same::<Enrolments>,
+    same::<Alias>,
+    same::<AliasOwner>,
+    same::<EmailChange>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -87,8 +90,8 @@ fn passkey(sub: Sub, created: Wall) -> Passkey {
     }
 }
 
-pub fn members() -> Vec<Vec<u8>> {
-    let client = Client {
+fn client() -> Client {
+    Client {
         name: "shop".into(),
         auth_method: ClientAuthMethod::SecretBasic,
         grants: ["authorization_code".to_owned()].into(),
@@ -96,13 +99,16 @@ pub fn members() -> Vec<Vec<u8>> {
         jwks: Some(r#"{"keys":[]}"#.into()),
         access_token_ttl_s: Some(300),
         ..Client::default()
-    };
+    }
+}
+
+pub fn members() -> Vec<Vec<u8>> {
     let former = Some(FormerSecret { hash: [2; 32], until: Wall(9) });
     let claims = Some([("team".to_owned(), vec!["red".to_owned()])].into());
     let (sub, created) = (Sub([8; 16]), Wall(7));
     let crew = Some(["crew".to_owned()].into());
     let values = [
-        of(&client),
+        of(&client()),
         of(&ClientSecret { current: [1; 32], former, registration: None, creation: None }),
         of(&Scope { description: "read".into() }),
         of(&WrappingKeyMeta { created }),
@@ -156,7 +162,13 @@ pub fn members() -> Vec<Vec<u8>> {
         }),
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
-    values.into_iter().chain(policies()).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+    values
+        .into_iter()
+        .chain(policies())
+        .chain(names())
+        .zip(0_u8..)
+        .map(|(value, kind)| [&[kind], &value[..]].concat())
+        .collect()
 }
 
 /// The values of the collections for policies, in the order of [`MEMBERS`].
@@ -166,6 +178,16 @@ fn policies() -> [Vec<u8>; 3] {
         ClusterPolicies { policies: Default::default(), since: [("everyone".into(), since)].into(), author: None };
     let enrolments = Enrolments(FactorResets { sub: Sub([8; 16]), resets });
     [Value::of(&policies), Value::of(&FilePolicyStart { since }), Value::of(&enrolments)]
+        .map(|value| value.expect("it is within its bounds").raw().to_vec())
+}
+
+/// The values of the collections for renames and email changes, in the order of [`MEMBERS`].
+fn names() -> [Vec<u8>; 3] {
+    let (sub, at) = (Sub([8; 16]), Wall(7));
+    let alias = Alias { name: "anna".into(), sub: Some(sub), number: 1, renamed: at };
+    let address = "anna@example.org".into();
+    let change = EmailChange { sub, address, former: None, id: [4; 16], expires: at, known: String::new() };
+    [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&change)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 

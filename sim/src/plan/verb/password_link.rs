@@ -274,7 +274,7 @@ impl Describe for UseLink {
         let link = names.links.get(&self.link)?.clone();
         let codes = names.recovery_codes.get(&link.user).filter(|_| self.factor);
         let code = codes.and_then(|codes| codes.last().cloned());
-        let data = (link.clone(), self.password.clone(), code.clone());
+        let data = (link.clone(), super::sent_password(&self.password), code.clone());
         let call = Call::PasswordLink(PasswordLinkCall::Use { link: link.clone(), code: code.clone() });
         let name = self.name.clone();
         Some(Ask::new(data, set_password, fill_in_password).seen_as(call).learning(move |names, heard| {

@@ -66,10 +66,14 @@ impl Describe for Login {
         let ask = Ask::new(
             self.clone(),
             |replica, login| async move {
-                let passed = replica.ask(LogIn { username: login.user, password: login.password.into() }).await?;
+                let passed = replica
+                    .ask(LogIn { username: login.user, password: super::sent_password(&login.password).into() })
+                    .await?;
                 Ok(signed_in(&passed.signed_in().context("a second factor is required")?))
             },
-            |api, login| async move { api.login(&login.user, &login.password).await.map(Heard::Session) },
+            |api, login| async move {
+                api.login(&login.user, &super::sent_password(&login.password)).await.map(Heard::Session)
+            },
         );
         let (name, user) = (self.name.clone(), self.user.clone());
         let ask = ask.seen_as(Call::Login { user: user.clone() });

@@ -55,8 +55,16 @@ pub(super) fn path(user: &str) -> String {
     format!("/api/admin/users/{}", segment(user))
 }
 
+/// The password that is sent for one in a plan. A long password gets a fixed suffix, so that plans can use readable ones
+/// that a node would refuse as easy to guess. Short ones stay as they are.
+pub(crate) fn sent_password(password: &str) -> String {
+    const LONG_CHARS: usize = 12;
+    let suffix = if password.chars().count() >= LONG_CHARS { " kqz7-vwm2-hd9x" } else { "" };
+    format!("{password}{suffix}")
+}
+
 fn plain(password: &str) -> Password {
-    Password::Plain(password.to_owned().into())
+    Password::Plain(sent_password(password).into())
 }
 
 fn set_disabled(user: &str, disabled: bool) -> Ask {
@@ -76,7 +84,7 @@ impl Describe for AddUser {
         let groups: Vec<String> = self.admin.then(|| ADMINS.to_owned()).into_iter().collect();
         let mut body = json!({ "username": self.user });
         if let Some(password) = &self.password {
-            body["password"] = json!(password);
+            body["password"] = json!(sent_password(password));
         }
         if self.admin {
             body["groups"] = json!(groups);
@@ -96,7 +104,12 @@ impl Describe for SetPassword {
     fn ask(&self, _: &Names) -> Option<Ask> {
         let (name, password) = (self.user.clone(), Some(plain(&self.password)));
         let question = admin::EditUser { name, password, profile: json!({}) };
-        let ask = Ask::operator(question, Method::PATCH, path(&self.user), json!({ "password": self.password }));
+        let ask = Ask::operator(
+            question,
+            Method::PATCH,
+            path(&self.user),
+            json!({ "password": sent_password(&self.password) }),
+        );
         Some(ask.seen_as(Call::SetPassword { user: self.user.clone(), password: self.password.clone() }))
     }
 }

@@ -71,7 +71,7 @@ impl LiveStage {
         if let (Verb::Login(login @ Login { name: None, .. }), Heard::Session(session)) = (verb, &heard)
             && session.admin
         {
-            let (user, password) = (login.user.clone(), login.password.clone());
+            let (user, password) = (login.user.clone(), crate::plan::verb::sent_password(&login.password));
             self.state().operators.insert(place, Operator { user, password, session: session.clone() });
         }
         if let Some(user) = call.ends_sessions_of() {

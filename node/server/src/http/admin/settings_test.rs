@@ -99,7 +99,7 @@ fn check_options(section: &str, to: Option<&str>, user: Option<&str>) -> Result<
             "user: a user can be looked up only for the section directory".to_owned()
         }
         (_, Some(user)) if user.len() > MAX_USER_BYTES => {
-            format!("user: the username to look up must have at most {MAX_USER_BYTES} bytes")
+            format!("user: the username to look up exceeds the {MAX_USER_BYTES}-byte limit")
         }
         _ => return Ok(()),
     };

@@ -161,7 +161,8 @@ async fn edit(
     let edit = EditUser { name: id.clone(), password, profile: body.profile.into() };
     let groups = body.groups.map(|groups| group_keys(&app, &groups));
     let (receipt, warning) = change_rights(&app, admin, UpdateUser { edit, groups }, &id, &wait).await?;
-    let warnings = warning.into_iter().chain(password_warning(&app, &id, body.password.as_ref()));
+    let warnings =
+        warning.into_iter().chain(password_warning(&app, &id, body.password.as_ref().filter(|_| receipt.changed)));
     let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
     Ok(match outdated {
         None => receipt_alone(&receipt, &wait, warning),
