@@ -207,7 +207,7 @@ fn no_translation_outlives_its_sentence() {
     let mut findings = Vec::new();
     for english in messages() {
         let longest = english.split(['{', '}']).step_by(2).max_by_key(|part| part.len()).unwrap_or_default();
-        if !said.contains(longest.trim_matches([' ', '"'])) && !RETIRED.contains(&&*english) {
+        if !said.contains(longest.trim_matches([' ', '"'])) && !RETIRED.contains(&english) {
             findings.push(english);
         }
     }
