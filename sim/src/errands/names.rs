@@ -102,11 +102,12 @@ impl Caller {
         ensure!(signs_in(&contested, &second), "a contested name finds no one after its other owner released it");
 
         self.rename_at_peer(&first, &key).await;
-        // Hashing a password would give the rename time to arrive.
+        self.replica.isolate();
         self.ask(AddUser { password: None, ..new_user(&key, "", json!({})) }).await?;
-        self.replica.await_agreement().await;
+        self.replica.rejoin().await;
         self.ask(new_password(key.clone(), &key)).await?;
-        ensure!(signs_in(&key, &key) && !signs_in(&key, &first), "a new name beats another user's original name");
+        let is_distinct = signs_in(&key, &key) && !signs_in(&key, &first) && signs_in(&first, &first);
+        ensure!(is_distinct, "a new name beats another user's original name");
 
         self.rename_at_peer(&second, &inherited).await;
         self.ask(DeleteUser { name: second.clone() }).await?;

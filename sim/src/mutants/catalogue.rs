@@ -251,7 +251,7 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("The record of a session's apps expires with the session's first cookie.")
     .breaks("guarantee: one sign-out reaches every app of a browser"),
-    bug("disabled-user-served", Core(DisabledUserServed), BySeeds(145))
+    bug("disabled-user-served", Core(DisabledUserServed), BySeeds(155))
         .does("A disabled user can sign in.")
         .breaks("guarantee: a disabled user cannot sign in"),
     bug("stolen-code-served", Core(StolenCodeServed), BySeeds(23))
@@ -317,19 +317,19 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("link-outlives-maker-cutoff", Core(LinkOutlivesMakerCutoff), BySeeds(5))
         .does("A link works again when its creator is re-enabled, and survives the revocation of their sessions.")
         .breaks("guarantee: re-enabling a user does not reinstate credentials"),
-    bug("link-outlives-role", Core(LinkOutlivesRole), BySeeds(35))
+    bug("link-outlives-role", Core(LinkOutlivesRole), BySeeds(95))
         .does("A link works again when its creator regains their role.")
         .breaks("guarantee: a link is revoked when its creator loses their role"),
-    bug("link-outlives-address", Core(LinkOutlivesAddress), BySeeds(55))
+    bug("link-outlives-address", Core(LinkOutlivesAddress), BySeeds(5))
         .does("An emailed link still works after the email address has changed.")
         .breaks("guarantee: an emailed link is valid only for its email address"),
-    bug("mailed-link-opens-admin", Core(MailedLinkOpensAdministrator), BySeeds(15))
+    bug("mailed-link-opens-admin", Core(MailedLinkOpensAdministrator), BySeeds(75))
         .does("An emailed link still works after its user has become an administrator.")
         .breaks("guarantee: an emailed link never gives access to an administrator's account"),
     bug("link-session-served", Core(LinkSessionServed), InWhole(plan!("regressions/link-with-a-second-factor")))
         .does("Presenting a link and a second factor starts a full session without consuming the link.")
         .breaks("guarantee: a link is single-use"),
-    bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(115))
+    bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(5))
         .does("A new email address inherits the previous address's verified status.")
         .breaks("guarantee: reset links go only to a verified address"),
     bug(
@@ -359,7 +359,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("later-password-wins", Core(LaterPasswordWins), BySeeds(35))
         .does("When two passwords are set concurrently, the later one is accepted instead of neither.")
         .breaks("guarantee: the safer value wins"),
-    bug("later-address-wins", Core(LaterAddressWins), BySeeds(35))
+    bug("later-address-wins", Core(LaterAddressWins), BySeeds(65))
         .does("A concurrent profile edit restores a replaced email address as verified.")
         .breaks("guarantee: the safer value wins"),
     bug("factor-outlives-reset", Core(FactorOutlivesReset), BySeeds(5))
@@ -388,7 +388,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("cookie-insecure-behind-proxy", Core(CookieInsecureBehindProxy), ByTurmoilSeeds(5))
         .does("Cookies lack the Secure attribute where a proxy terminates TLS.")
         .breaks("guarantee: cookies are Secure under an https issuer"),
-    bug("help-desk-resets-factors", Core(HelpDeskResetsFactors), ByTurmoilSeeds(5))
+    bug("help-desk-resets-factors", Core(HelpDeskResetsFactors), InWhole(plan!("regressions/help-desk-routes")))
         .does("The admin API lets the help desk reset a user's second factors.")
         .breaks("guarantee: the help desk can only view users and create links"),
     bug("shown-user-unchecked", Core(ShownUserUnchecked), InWhole(plan!("regressions/two-users-share-a-browser")))
@@ -489,7 +489,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("signer-unlisted", Core(SignerUnlisted), BySeeds(0))
         .does("A key that becomes active disappears from the node's record.")
         .breaks("design: tokens and keys"),
-    bug("wrapping-key-retired-early", Core(WrappingKeyRetiredEarly), BySeeds(165))
+    bug("wrapping-key-retired-early", Core(WrappingKeyRetiredEarly), BySeeds(175))
         .does("A replaced wrapping key is retired when its sessions have expired, although refresh tokens need it.")
         .breaks("guarantee: rotating the wrapping key does not invalidate credentials"),
     bug("wrapping-unannounced", Core(WrappingKeyUnannounced), BySeeds(0))
@@ -536,13 +536,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("offline-outlives-cutoff", Core(OfflineOutlivesCutoff), BySeeds(5))
         .does("An app with offline_access can refresh tokens after its user was signed out everywhere.")
         .breaks("guarantee: signing out everywhere revokes the tokens of all apps"),
-    bug("code-unjudged", Core(CodeUnjudged), BySeeds(5))
+    bug("code-unjudged", Core(CodeUnjudged), BySeeds(65))
         .does("A code can be redeemed after its user has signed out or been disabled.")
         .breaks("guarantee: a code is valid only while its session is valid"),
     bug("sub-from-name", Core(SubFromName), BySeeds(5))
         .does("A user who reuses a deleted user's username also gets their sub.")
         .breaks("guarantee: a reused username identifies a different user"),
-    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(95))
+    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(125))
         .does("When two users with the same name are created concurrently, one can sign in to the other's account.")
         .breaks("guarantee: a password belongs to one user"),
     bug("consent-covers-more", Core(ConsentCoversMore), BySeeds(5))
@@ -554,13 +554,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("second-app-untold", Core(SecondAppUntold), BySeeds(65))
         .does("When two apps share a session, only the first receives a logout token.")
         .breaks("guarantee: signing out applies to all apps"),
-    bug("groups-inherited", Core(GroupsInherited), BySeeds(95))
+    bug("groups-inherited", Core(GroupsInherited), BySeeds(5))
         .does(
             "A group membership written concurrently with its user's deletion applies to the next user \
              with that name.",
         )
         .breaks("guarantee: a reused username identifies a different user"),
-    bug("old-secret-kept", Core(OldSecretKept), BySeeds(95))
+    bug("old-secret-kept", Core(OldSecretKept), BySeeds(115))
         .does("A client's previous secret never expires.")
         .breaks("guarantee: a previous client secret is valid for one hour"),
     bug("verifier-optional", Core(VerifierOptional), BySeeds(5))
@@ -583,7 +583,7 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("An exchanged token outlives the grant of the original token.")
     .breaks("guarantee: revoking a grant revokes all tokens derived from it"),
-    bug("unheard-is-no", Core(UnheardIsNo), BySeeds(95))
+    bug("unheard-is-no", Core(UnheardIsNo), BySeeds(105))
         .does("A node that cannot reach any peer responds as if its data were current.")
         .breaks("guarantee: a node whose data may be stale returns 503"),
     bug(

@@ -260,7 +260,7 @@ const ADMIN_API: &[Row] = &[
     ("POST", "/api/admin/clients", FreshAdmin, r#"{"client_name": "intruder"}"#),
     ("GET", "/api/admin/clients/{app}", Admin, ""),
     ("PUT PATCH DELETE", "/api/admin/clients/{app}", FreshAdmin, r#"{"client_name": "changed"}"#),
-    ("GET", "/api/admin/clients/{app}/logo", Admin, ""),
+    ("GET", "/api/admin/clients/{unknown}/logo", Admin, ""),
     ("PUT DELETE", "/api/admin/clients/{app}/logo", FreshAdmin, ""),
     ("POST", "/api/admin/clients/{app}/secret", FreshAdmin, ""),
     ("GET", "/api/admin/clients/{app}/access/{user}", Admin, ""),
