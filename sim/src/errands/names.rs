@@ -21,7 +21,7 @@ fn rename(user: &str, name: &str) -> RenameUser {
 
 impl Caller {
     fn fresh_name(&self) -> String {
-        format!("name-{}", self.probe().unique())
+        format!("id-{}", self.probe().unique())
     }
 
     /// False while a member runs an older version.
