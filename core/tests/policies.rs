@@ -230,7 +230,7 @@ fn passkey_counts_as_two_factors_and_becomes_the_second_step_under_a_policy() {
     assert!(cluster.ask(0, OpenSession { cookie: weak.cookie }).is_err());
     assert!(cluster.ask(0, OpenSession { cookie: strong.cookie }).is_ok());
     let ticket = proof(&mut cluster, 0, None).ticket;
-    assert!(cluster.ask(0, ReadTicket { ticket }).expect("a ticket for the second step").has_passkey);
+    assert!(cluster.ask(0, ReadTicket { ticket }).expect("a second-factor ticket").has_passkey);
 }
 
 #[test]

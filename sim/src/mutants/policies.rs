@@ -24,7 +24,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
         .does("Tokens from a sign-in with one factor stay valid after a policy requires two.")
         .breaks("guarantee: a policy applies to existing sessions and tokens"),
     bug("enrolment-ticket-opens-session", Core(EnrolmentTicketOpensSession), InWhole(plan!("regressions/enrolment")))
-        .does("The second step of a sign-in accepts an enrolment ticket with any code.")
+        .does("The second-factor check accepts an enrolment ticket with any code.")
         .breaks("guarantee: an enrolment ticket opens only the enrolment pages"),
     bug(
         "enrolment-after-reset-needs-no-link",

@@ -136,7 +136,7 @@ async fn sign_in(
     {
         answer = Err(UpstreamFault::Unproven);
     }
-    // The ticket for the second step is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
+    // The second-factor ticket is in a `Strict` cookie, which browsers do not send on a redirect that began at another site. So a page of
     // ours leads on.
     let second_step = |ticket: &str| {
         let next = format!("{}/ui/sign-in/second?{request}", app.site().root);
