@@ -34,6 +34,21 @@ impl Capability {
     /// The node accepts reusable invitations, and revokes them when a backup is accepted.
     pub const USER_INVITATIONS: Capability = Capability(10);
 
+    /// The node answers forward auth checks.
+    pub const FORWARD_AUTH: Capability = Capability(12);
+
+    /// The node accepts app passwords, and revokes them when a backup is accepted.
+    pub const APP_PASSWORDS: Capability = Capability(13);
+
+    /// The node implements the LDAP server.
+    pub const LDAP: Capability = Capability(14);
+
+    /// The node implements the SAML identity provider.
+    pub const SAML: Capability = Capability(15);
+
+    /// The node enforces the access rules of MCP servers, and accepts client ID metadata documents.
+    pub const MCP: Capability = Capability(16);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -44,6 +59,11 @@ impl Capability {
         Self::API_TOKENS,
         Self::RENAMES,
         Self::USER_INVITATIONS,
+        Self::FORWARD_AUTH,
+        Self::APP_PASSWORDS,
+        Self::LDAP,
+        Self::SAML,
+        Self::MCP,
     ];
 }
 

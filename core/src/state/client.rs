@@ -248,6 +248,32 @@ pub struct Client {
     #[n(69)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current_names: Option<bool>,
+    /// Whether the app is protected by forward auth.
+    #[n(74)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protect: Option<bool>,
+    /// The origins that forward auth protects, such as `https://wiki.example.org` or `https://*.home.example`.
+    #[n(75)]
+    #[cbor(skip_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub origins: Vec<String>,
+    /// Whether the app reads users and checks passwords over LDAP. The client secret is its bind account's password.
+    #[n(78)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ldap: Option<bool>,
+    /// The entity ID of a SAML service provider.
+    #[n(82)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub saml_entity_id: Option<String>,
+    /// The service provider's assertion consumer service URLs. The first is the default.
+    #[n(83)]
+    #[cbor(skip_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub saml_acs_urls: Vec<String>,
+    /// The URL of an MCP server, which clients request as a resource (RFC 8707).
+    #[n(90)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mcp_resource: Option<String>,
 }
 
 impl Client {
