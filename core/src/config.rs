@@ -103,6 +103,8 @@ pub const MAX_OPEN_USER_INVITATIONS: usize = 200;
 pub const MAX_INVITATION_USES: u32 = 1000;
 /// The most preset groups of a reusable invitation.
 pub const MAX_INVITATION_GROUPS: usize = 32;
+/// The most valid app passwords at which a user can create another. Concurrent creations on other nodes may exceed it.
+pub const MAX_APP_PASSWORDS: usize = 20;
 /// The most statements about members in one request.
 pub const MAX_STATEMENTS_AT_ONCE: usize = 16;
 /// The most pages that are read of each list in the GitHub API. A page has 100 entries.

@@ -144,7 +144,7 @@ impl Decision for SetDenial {
     fn judge(&self, on: &Context<'_>) -> Decided {
         let SetDenial { user, client, denied, by } = self;
         let sub = on.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
-        on.state.get::<Client>(client).ok_or_else(|| Refusal::not_found("client", client.as_str()))?;
+        let app = on.state.get::<Client>(client).ok_or_else(|| Refusal::not_found("client", client.as_str()))?;
         let id = AppDenial::id(sub, client);
         let is_denied = on.state.value(AppDenial::COLLECTION, &id).is_some();
         let changes = match (is_denied, denied) {
@@ -156,7 +156,11 @@ impl Decision for SetDenial {
                 check_obeyed(on.state)?;
                 let denial = AppDenial { user: user.clone(), by: by.clone() };
                 // Tokens that the app has for this person stay void after the denial is lifted.
-                vec![Change::put(id, &denial)?, Change::cut_off(Subject::Access { user, client })]
+                let mut changes = vec![Change::put(id, &denial)?, Change::cut_off(Subject::Access { user, client })];
+                if app.accepts_app_passwords() {
+                    changes.extend(Change::end_app_passwords(user, Some(client), on.state));
+                }
+                changes
             }
         };
         Ok(((), changes))

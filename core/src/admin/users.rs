@@ -12,8 +12,8 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    Credential, EmailChange, Enrolments, FactorResets, Group, Member, Membership, Namespace, Origin, Profile, Sub,
-    Subject, UpstreamIdentity, View, name, status,
+    AppPassword, Credential, EmailChange, Enrolments, FactorResets, Group, Member, Membership, Namespace, Origin,
+    Profile, Sub, Subject, UpstreamIdentity, View, name, status,
 };
 use crate::time::Wall;
 
@@ -229,6 +229,8 @@ impl Decision for DeleteUser {
         let memberships = on.state.ids(Membership::COLLECTION, &prefix).take_while(|id| id.starts_with(&prefix));
         let mut changes: Vec<Change> = memberships.map(|id| Change::remove::<Membership>(id)).collect();
         changes.extend(on.state.factor_cells(&self.name).into_iter().map(Change::Remove));
+        let passwords = on.state.stored_app_passwords(&self.name).map(|(id, _)| AppPassword::cell_id(&self.name, id));
+        changes.extend(passwords.map(|id| Change::remove::<AppPassword>(&id)));
         changes.extend(on.state.alias_cells(Namespace::Users, &self.name).into_iter().map(Change::Remove));
         let pending = on.state.value(EmailChange::COLLECTION, &self.name);
         changes.extend(pending.map(|_| Change::remove::<EmailChange>(&self.name)));

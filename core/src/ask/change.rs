@@ -7,8 +7,8 @@ use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::state::{
-    CellId, Collection, Consent, EntryId, EntryKind, EntryValue, GrantId, Member, PinnedPeer, Profile, Statement,
-    StatementKind, Subject, Value, View, status,
+    AppPassword, Capability, CellId, Collection, Consent, EntryId, EntryKind, EntryValue, GrantId, Member,
+    PinnedPeer, Profile, Statement, StatementKind, Subject, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -142,11 +142,19 @@ impl Change {
         Change::CutOff(subject.entry())
     }
 
-    /// Ends all sessions and tokens of a user. Their consents for apps go, too: the consents would outlive the cutoff,
-    /// which is forgotten some day.
+    /// Ends all sessions, tokens and app passwords of a user. Their consents for apps go, too: the consents would outlive
+    /// the cutoff, which is forgotten some day.
     pub fn end_all_of(user: &str, state: &View) -> Vec<Change> {
         let consents = state.consents(user).map(|(client, _)| Change::remove::<Consent>(&Consent::id(user, client)));
-        std::iter::once(Change::cut_off(Subject::User(user))).chain(consents).collect()
+        let app_passwords = Change::end_app_passwords(user, None, state);
+        std::iter::once(Change::cut_off(Subject::User(user))).chain(consents).chain(app_passwords).collect()
+    }
+
+    /// Revokes a user's app passwords for one app or for all, including those that this node has not received. `None`
+    /// if this build has no app passwords.
+    pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Option<Change> {
+        let mark = || Change::Put(AppPassword::mark_cell(user, client), status::denied());
+        state.supports(Capability::APP_PASSWORDS).then(mark)
     }
 }
 

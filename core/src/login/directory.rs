@@ -11,7 +11,7 @@ pub use self::recheck::{
 };
 use super::upstream::Vouched;
 use crate::ask::{Attested, Change, Context, Inquiry, Outcome, Question, Work};
-use crate::state::Credential;
+use crate::state::{Credential, DenialReason, Sub, UpstreamIdentity, View};
 
 /// What the directory reports about a user who signs in without their password.
 pub(super) enum DirectoryStatus {
@@ -47,6 +47,16 @@ pub(super) fn standing(on: &Context<'_>, user: &str) -> DirectoryStatus {
         Some(Attested::Person { .. } | Attested::Nobody) => DirectoryStatus::Gone,
         Some(Attested::Silent) => DirectoryStatus::Silent,
     }
+}
+
+/// Checks a user against the result of the last recheck, without asking the directory.
+pub(super) fn known_standing(state: &View, user: &str) -> Result<(), DenialReason> {
+    let Some(subject) = state.credential(user).and_then(Credential::directory_subject) else { return Ok(()) };
+    // Without a directory, no recheck would notice that the account has ended.
+    let directory = state.directory().ok_or(DenialReason::DirectorySilent)?;
+    let revocation = state.get::<UpstreamIdentity>(&recheck::revocation_id(directory, subject));
+    let has_ended = revocation.is_some_and(|record| state.get::<Sub>(user) == Some(&record.sub));
+    if has_ended { Err(DenialReason::Ended) } else { Ok(()) }
 }
 
 /// Asks whether the directory locked the account of a user who has their password there, or does not know them any more.

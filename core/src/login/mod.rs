@@ -3,6 +3,7 @@
 //! them against the current state of the user.
 
 mod account;
+mod app_password;
 mod browser;
 mod directory;
 mod enrolment;
@@ -26,6 +27,10 @@ pub mod webauthn;
 pub use account::{
     AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, MIN_PASSWORD_CHARS, NewAuthenticator,
     NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream,
+};
+pub use app_password::{
+    AppPasswordDenial, CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords,
+    is_app_password,
 };
 pub use browser::KeepInBrowser;
 pub use directory::{

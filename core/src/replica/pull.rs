@@ -46,6 +46,7 @@ impl Replica {
             | DataKey::User(_)
             | DataKey::Passkey(_)
             | DataKey::ApiToken(_)
+            | DataKey::AppPassword(_)
             | DataKey::Use { .. }
             | DataKey::Consent(_)
             | DataKey::Invitation(_)

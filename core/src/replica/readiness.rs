@@ -252,8 +252,21 @@ impl Replica {
             return;
         }
         self.mend_after_clock_error();
+        self.sweep_app_passwords();
         let slack = self.journal.head().config.gossip.max_clock_drift * 2;
         let over = self.clock.wall().before(slack);
         self.journal.purge_entries(Wall(Epoch::of(over).start().0.saturating_sub(1)));
+    }
+
+    /// Removes the app passwords that a cutoff revokes. Not every cutoff comes with a permanent mark, so they could
+    /// otherwise become valid again when it is purged.
+    fn sweep_app_passwords(&mut self) {
+        if self.journal.has_failed() || self.clock.is_doubtful() || !self.upkeep.may_sweep(self.clock.wall()) {
+            return;
+        }
+        let revoked: Vec<_> = self.journal.head().cut_off_app_passwords().collect();
+        for cell in revoked {
+            self.remove(cell);
+        }
     }
 }

@@ -109,14 +109,14 @@ impl Default for KnownWrites {
 }
 
 impl KnownWrites {
-    fn of(writes: impl Iterator<Item = Dot>) -> KnownWrites {
+    pub(super) fn of(writes: impl Iterator<Item = Dot>) -> KnownWrites {
         let mut names = Names::default();
         writes.for_each(|dot| names.0.raise(dot.replica, dot.seq));
         KnownWrites(names.to_bytes().into())
     }
 
     /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
-    fn include(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
+    pub(super) fn include(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
         let names = Names::from_bytes(&self.0).unwrap_or_default();
         writes.all(|dot| names.0.get(dot.replica) == dot.seq)
     }
@@ -137,7 +137,7 @@ impl Member for ApiToken {
 }
 
 impl ApiToken {
-    /// The cell whose every write revokes all existing tokens.
+    /// The cell whose every write revokes all existing tokens and app passwords.
     pub fn reset_cell() -> CellId {
         CellId::new(status::API_TOKENS, ALL_TOKENS)
     }
@@ -158,6 +158,11 @@ impl View {
     /// The revocations of all tokens that a new token records.
     pub fn token_resets(&self) -> KnownWrites {
         KnownWrites::of(self.live_writes(status::API_TOKENS, ALL_TOKENS))
+    }
+
+    /// Whether a credential was created with knowledge of every revocation of everything.
+    pub(super) fn knows_token_resets(&self, known: &KnownWrites) -> bool {
+        known.include(self.live_writes(status::API_TOKENS, ALL_TOKENS))
     }
 
     /// The status of a token. `None` if it does not exist.
@@ -212,7 +217,7 @@ impl View {
             && self.written(ApiToken::COLLECTION, id) > self.written(status::API_TOKENS, id);
         let cutoffs = KnownCutoffs::parse(&token.cutoffs).unwrap_or_default();
         self.is_denied(status::API_TOKENS, id) && !is_overwritten
-            || !token.resets.include(self.live_writes(status::API_TOKENS, ALL_TOKENS))
+            || !self.knows_token_resets(&token.resets)
             || self.voids(&[Subject::Everybody], &cutoffs)
             || !self.token_versions(id).flat_map(ApiToken::owners).all(|owner| self.is_unchanged(owner))
     }
@@ -224,7 +229,7 @@ impl View {
         was_never_disabled && self.user(&owner.user).is_some_and(|user| user.sub == owner.sub && !user.is_disabled)
     }
 
-    fn live_writes(&self, collection: Collection, id: &str) -> impl Iterator<Item = Dot> + use<'_> {
+    pub(super) fn live_writes(&self, collection: Collection, id: &str) -> impl Iterator<Item = Dot> + use<'_> {
         self.cell(collection, id).into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot)
     }
 }

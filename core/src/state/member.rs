@@ -14,6 +14,7 @@ use super::access::{AppDenial, AppRule};
 use super::alias::{Alias, AliasOwner};
 use super::api_token::ApiToken;
 use super::app_logo::AppLogo;
+use super::app_password::AppPassword;
 use super::client::Client;
 use super::client_auth::{ClientSecret, SharedSecrets};
 use super::consent::Consent;
@@ -59,6 +60,8 @@ pub const TABLE: &[Kind] = &[
     held::<Origin>(),
     held::<ApiToken>(),
     denials(status::API_TOKENS, "api_token_statuses"),
+    held::<AppPassword>(),
+    denials(status::APP_PASSWORDS, "app_password_marks"),
     held::<Alias>(),
     held::<AliasOwner>(),
     held::<EmailChange>(),

@@ -11,6 +11,8 @@ pub const KEYS: Collection = Collection(7);
 pub const USERS: Collection = Collection(11);
 /// Denials of API tokens, which were revoked. They are never lifted.
 pub const API_TOKENS: Collection = Collection(39);
+/// Permanent marks, each of whose writes revokes the existing app passwords of a user.
+pub const APP_PASSWORDS: Collection = Collection(50);
 /// Denials of reusable invitations, which were revoked.
 pub const INVITATIONS: Collection = Collection(46);
 

@@ -42,6 +42,8 @@ pub enum DataKey {
     Identity(String),
     /// An API token, by ID.
     ApiToken(String),
+    /// An app password, by the ID of its cell.
+    AppPassword(String),
     /// A token signing key, by kid.
     TokenKey(String),
     /// A wrapping key. Its id comes from an encrypted value, so callers cannot invent ids to cause lookups.
@@ -74,6 +76,7 @@ impl DataKey {
             ],
             DataKey::Passkey(_) => &[Passkey::COLLECTION],
             DataKey::ApiToken(_) => &[ApiToken::COLLECTION],
+            DataKey::AppPassword(_) => &[super::AppPassword::COLLECTION],
             DataKey::Consent(_) => &[Consent::COLLECTION],
             DataKey::Invitation(_) => &[super::UserInvitation::COLLECTION],
             DataKey::Identity(_) => &[UpstreamIdentity::COLLECTION],
@@ -100,6 +103,7 @@ impl View {
             | DataKey::User(_)
             | DataKey::Passkey(_)
             | DataKey::ApiToken(_)
+            | DataKey::AppPassword(_)
             | DataKey::Use { .. }
             | DataKey::Consent(_)
             | DataKey::Invitation(_)
@@ -117,6 +121,7 @@ impl View {
             | DataKey::User(id)
             | DataKey::Passkey(id)
             | DataKey::ApiToken(id)
+            | DataKey::AppPassword(id)
             | DataKey::Consent(id)
             | DataKey::Invitation(id)
             | DataKey::Identity(id) => thing.collections().iter().filter_map(|one| touched(*one, id)).max(),

@@ -10,8 +10,9 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
 use symbolon_core::state::{
-    Alias, AliasOwner, ApiToken, Capability, ClusterPolicies, Enrolments, EntryKind, FactorResets, FilePolicyStart,
-    InvitationUse, Member, RESTRICTIONS, SiteLogo, Statement, StatementKind, StoredSection, UserInvitation,
+    Alias, AliasOwner, ApiToken, AppPassword, Capability, ClusterPolicies, Enrolments, EntryKind, FactorResets,
+    FilePolicyStart, InvitationUse, Member, RESTRICTIONS, SiteLogo, Statement, StatementKind, StoredSection,
+    UserInvitation,
 };
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
@@ -67,6 +68,7 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
         let policies = [ClusterPolicies::COLLECTION, FilePolicyStart::COLLECTION, Enrolments::COLLECTION];
         without.collections.extend(policies.map(|collection| collection.0));
         without.collections.extend([ApiToken::COLLECTION.0, symbolon_core::state::status::API_TOKENS.0]);
+        without.collections.extend([AppPassword::COLLECTION.0, symbolon_core::state::status::APP_PASSWORDS.0]);
         without.collections.extend([Alias::COLLECTION.0, AliasOwner::COLLECTION.0]);
         without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
         without.entries.insert(EntryKind::RETIRED_KEY.0);

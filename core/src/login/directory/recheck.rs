@@ -244,7 +244,7 @@ pub(in crate::login) fn reinstate(state: &View, directory: &Upstream, subject: &
 }
 
 /// The cell that records a revocation, so that later rechecks neither repeat it nor count the user as missing.
-fn revocation_id(directory: &Upstream, subject: &str) -> String {
+pub(super) fn revocation_id(directory: &Upstream, subject: &str) -> String {
     UpstreamIdentity::revocation_id(&UpstreamIdentity::id(&directory.issuer, subject))
 }
 
@@ -275,6 +275,7 @@ impl<'a> Account<'a> {
         !self.was_revoked()
             || state.is_signed_in(name, now)
             || state.tokens_of(name, now).next().is_some()
+            || !state.app_passwords(name).is_empty()
             || state.last_sign_in(name).is_some() && !state.apps_of(name, now).is_empty()
     }
 

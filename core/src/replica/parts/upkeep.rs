@@ -2,7 +2,9 @@
 
 use crate::crdt::VersionVector;
 use crate::replica::readiness::Against;
-use crate::time::Tick;
+use crate::time::{Tick, Wall};
+
+const HOUR_MS: u64 = 3600 * 1000;
 
 /// The schedule of maintenance.
 pub struct Upkeep {
@@ -13,12 +15,14 @@ pub struct Upkeep {
     forgotten_at: Option<VersionVector>,
     /// True if an empty cell was merged since empty cells were last checked.
     has_removed: bool,
+    /// The hour in which app passwords were last checked.
+    swept_hour: Option<u64>,
 }
 
 impl Upkeep {
     /// Schedules the first maintenance run at this time.
     pub fn new(at: Tick) -> Upkeep {
-        Upkeep { at, judged: None, forgotten_at: None, has_removed: false }
+        Upkeep { at, judged: None, forgotten_at: None, has_removed: false, swept_hour: None }
     }
 
     /// When it is due next.
@@ -34,6 +38,12 @@ impl Upkeep {
     /// Remembers the obstacles to serving. Returns false if they are those that the last check found.
     pub fn note_obstacles(&mut self, against: Against) -> bool {
         self.judged.replace(against) != Some(against)
+    }
+
+    /// Returns true once in each hour. The caller then removes the app passwords that a cutoff revokes.
+    pub fn may_sweep(&mut self, now: Wall) -> bool {
+        let hour = Some(now.0 / HOUR_MS);
+        std::mem::replace(&mut self.swept_hour, hour) != hour
     }
 
     /// A removed cell was merged.

@@ -180,6 +180,7 @@ impl Questions {
                 | DataKey::User(id)
                 | DataKey::Passkey(id)
                 | DataKey::ApiToken(id)
+                | DataKey::AppPassword(id)
                 | DataKey::Consent(id)
                 | DataKey::Invitation(id)
                 | DataKey::Identity(id) => born.iter().all(|cell| *cell.id != **id),

@@ -1,0 +1,162 @@
+//! App passwords: their format, and the check that LDAP binds and forward-auth requests use.
+//!
+//! A password is `symb` and 20 random lowercase letters (90 bits), shown in groups of four. It is too long to guess, so
+//! one SHA-256 hash protects it, and a check is cheap enough for every request.
+
+mod manage;
+
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+use zeroize::Zeroizing;
+
+pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
+use super::directory::known_standing;
+use crate::mutants::{self, Mutant};
+use crate::state::{AppPassword, Capability, Client, DenialReason, Sub, View};
+use crate::time::Wall;
+
+const PREFIX: &[u8] = b"symb";
+/// The letters without i, l and o, which are easily misread.
+const ALPHABET: &[u8] = b"abcdefghjkmnpqrstuvwxyz";
+const LETTERS: usize = PREFIX.len() + 20;
+const GROUP_LETTERS: usize = 4;
+/// Longer input is refused without being read.
+const MAX_TYPED_BYTES: usize = 64;
+
+/// Why an app password does not open an app. Only [`AppPasswordDenial::Wrong`] may be a guess. The other denials are
+/// for the audit log: a caller gets the protocol's usual response to a wrong password or a denied user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AppPasswordDenial {
+    /// This node may lack revocations. Respond with 503, or `unavailable` in LDAP.
+    NotReady,
+    /// The user has no such password for this app, or the user or the app does not exist.
+    Wrong,
+    /// The password has expired.
+    Expired,
+    /// The password was revoked together with others. One that was revoked individually is [`Self::Wrong`].
+    Revoked,
+    /// The password is valid, but its user may not use the app now.
+    Denied(DenialReason),
+}
+
+impl AppPasswordDenial {
+    /// The stable name in audit entries and metrics.
+    pub fn name(&self) -> &'static str {
+        match self {
+            AppPasswordDenial::NotReady => "not_ready",
+            AppPasswordDenial::Wrong => "wrong_app_password",
+            AppPasswordDenial::Expired => "app_password_expired",
+            AppPasswordDenial::Revoked => "app_password_revoked",
+            AppPasswordDenial::Denied(reason) => reason.name(),
+        }
+    }
+}
+
+/// The letters of a well-formed app password.
+struct Letters(Zeroizing<[u8; LETTERS]>);
+
+impl Letters {
+    /// Case, hyphens and spaces are ignored, because phone keyboards change and add them.
+    fn parse(typed: &str) -> Option<Letters> {
+        if typed.len() > MAX_TYPED_BYTES {
+            return None;
+        }
+        let mut bytes = typed.bytes().filter(|byte| !matches!(byte, b'-' | b' '));
+        let mut letters = Zeroizing::new([0; LETTERS]);
+        for letter in letters.iter_mut() {
+            *letter = bytes.next().map(|byte| byte.to_ascii_lowercase()).filter(|byte| ALPHABET.contains(byte))?;
+        }
+        (bytes.next().is_none() && letters.starts_with(PREFIX)).then_some(Letters(letters))
+    }
+
+    /// 128 random bits exceed the 90 that are used by so much that the remainders have no measurable bias.
+    fn generate(random: &[u8; 16]) -> Letters {
+        let (mut number, base) = (u128::from_be_bytes(*random), ALPHABET.len() as u128);
+        let mut letters = Zeroizing::new([0; LETTERS]);
+        letters[..PREFIX.len()].copy_from_slice(PREFIX);
+        for letter in &mut letters[PREFIX.len()..] {
+            *letter = ALPHABET[(number % base) as usize];
+            number /= base;
+        }
+        Letters(letters)
+    }
+
+    fn hash(&self, sub: Sub) -> [u8; 32] {
+        Sha256::new().chain_update(sub.0).chain_update(&self.0[..]).finalize().into()
+    }
+
+    fn grouped(&self) -> Zeroizing<String> {
+        let mut text = Zeroizing::new(String::with_capacity(2 * LETTERS));
+        for group in self.0.chunks(GROUP_LETTERS) {
+            if !text.is_empty() {
+                text.push('-');
+            }
+            text.extend(group.iter().copied().map(char::from));
+        }
+        text
+    }
+}
+
+/// Whether a typed password has the format of an app password. This needs no lookup.
+pub fn is_app_password(typed: &str) -> bool {
+    Letters::parse(typed).is_some()
+}
+
+impl View {
+    /// Checks an app password, and the app's access rule and the policies for its user. `typed_user` is a login name or
+    /// a verified email address, as on the sign-in page. Returns the user's key. Nothing is written.
+    ///
+    /// # Errors
+    /// Why the password does not open the app.
+    pub fn check_app_password(
+        &self,
+        client_id: &str,
+        typed_user: &str,
+        password: &str,
+        now: Wall,
+    ) -> Result<Arc<str>, AppPasswordDenial> {
+        if !self.is_caught_up || self.is_recovering() {
+            return Err(AppPasswordDenial::NotReady);
+        }
+        let letters = Letters::parse(password).ok_or(AppPasswordDenial::Wrong)?;
+        let user = self.find_user(typed_user).ok_or(AppPasswordDenial::Wrong)?;
+        let hash = letters.hash(*self.get::<Sub>(&user).ok_or(AppPasswordDenial::Wrong)?);
+        let mut stored = self.stored_app_passwords(&user).map(|(_, record)| record);
+        let record = stored
+            .find(|record| record.hash[..].ct_eq(&hash[..]).into())
+            .filter(|record| record.client == client_id || mutants::on(Mutant::AppPasswordOpensOtherApp))
+            .filter(|_| self.app_for_passwords(client_id).is_some())
+            .ok_or(AppPasswordDenial::Wrong)?;
+        if self.is_app_password_revoked(&user, record) {
+            return Err(AppPasswordDenial::Revoked);
+        }
+        if self.has_app_password_expired(record, now) {
+            return Err(AppPasswordDenial::Expired);
+        }
+        self.admits_app_password(&user, record).map_err(AppPasswordDenial::Denied)?;
+        Ok(user)
+    }
+
+    /// Checks that the owner of a password may use its app now, with the factors that its creation had.
+    ///
+    /// # Errors
+    /// The first reason why they may not.
+    pub fn admits_app_password(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
+        known_standing(self, user)?;
+        if mutants::on(Mutant::AppPasswordSkipsRule) {
+            return Ok(());
+        }
+        self.may_use_after(user, &password.client, password.is_mfa)?;
+        // The rules assume that a user who cannot sign in with one factor has presented two. An older password has not.
+        let lacks_factor = !password.is_mfa && self.counts_as_two_factors(user, false);
+        if lacks_factor { Err(DenialReason::NoSecondFactor) } else { Ok(()) }
+    }
+
+    /// The app with this ID, if it accepts app passwords.
+    pub fn app_for_passwords(&self, id: &str) -> Option<&Client> {
+        let client = self.get::<Client>(id).filter(|client| client.accepts_app_passwords())?;
+        self.app_using(client.protocol(), id).filter(|_| self.supports(Capability::APP_PASSWORDS))
+    }
+}

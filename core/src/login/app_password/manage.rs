@@ -1,0 +1,205 @@
+//! Creating and revoking app passwords.
+
+use std::time::Duration;
+
+use serde_json::json;
+use zeroize::Zeroizing;
+
+use super::{Letters, is_app_password};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
+use crate::config::MAX_APP_PASSWORDS;
+use crate::fault::Invalid;
+use crate::login::{AccountFault, LoginFault, Session};
+use crate::state::{AppPassword, Capability, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View};
+use crate::time::Wall;
+
+/// The longest lifetime of an app password that expires.
+pub const MAX_APP_PASSWORD_LIFETIME: Duration = Duration::from_secs(366 * 24 * 3600);
+const MIN_LIFETIME: Duration = Duration::from_secs(60);
+/// The length of a password's public ID in hexadecimal.
+const ID_CHARS: usize = 16;
+
+/// Creates an app password for the user of a session, who must have signed in recently with all their factors.
+#[derive(Debug)]
+pub struct CreateAppPassword {
+    /// The user's session.
+    pub session: Session,
+    /// The ID of an LDAP or forward-auth app that the user may use.
+    pub client: String,
+    /// A name that none of the user's valid passwords for this app has.
+    pub name: String,
+    /// How long the password is valid: from one minute to 366 days. `None` if it never expires.
+    pub lifetime: Option<Duration>,
+}
+
+/// A new app password. Only its hash is stored.
+pub struct CreatedAppPassword {
+    /// The public ID, which is unrelated to the password.
+    pub id: String,
+    /// The password, in groups of four letters.
+    pub password: Zeroizing<String>,
+}
+
+/// Revokes app passwords of a user permanently. This needs no recent sign-in.
+#[derive(Debug)]
+pub struct RevokeAppPasswords {
+    /// The user's key.
+    pub user: String,
+    /// The public ID of one password. `None` revokes all, including those that this node has not received.
+    pub id: Option<String>,
+}
+
+impl View {
+    /// The apps for which the user of a session can create an app password, by ID.
+    pub fn apps_for_passwords<'a>(&'a self, session: &'a Session) -> impl Iterator<Item = (&'a str, &'a Client)> {
+        let apps = self.all::<Client>("").filter(|(_, app)| app.accepts_app_passwords());
+        let apps = apps.map(|(id, app)| (&**id, app));
+        apps.filter(move |(id, _)| self.app_for_passwords(id).is_some() && session.may_use(self, id).is_ok())
+    }
+
+    fn is_app_password_valid(&self, user: &str, password: &AppPassword, now: Wall) -> bool {
+        !self.is_app_password_revoked(user, password) && !self.has_app_password_expired(password, now)
+    }
+}
+
+impl CreateAppPassword {
+    fn check_app(&self, state: &View) -> Result<(), Stop<AccountFault>> {
+        let refusal = || Invalid::new("app", "choose an app that you can use and that accepts app passwords").into();
+        if state.app_for_passwords(&self.client).is_none() {
+            return Err(Stop::Missing(state.newer(DataKey::Client(self.client.clone())), refusal()));
+        }
+        let denied = |_| Stop::Missing(state.newer_use(&self.session.user, &self.client), refusal());
+        self.session.may_use(state, &self.client).map_err(denied)
+    }
+
+    fn check(&self, state: &View, now: Wall) -> Result<(), Invalid> {
+        let older = state.members_without(Capability::APP_PASSWORDS);
+        if !older.is_empty() {
+            let problem = format!(
+                "these nodes run a version without app passwords: {}. An administrator must upgrade them first",
+                older.into_iter().collect::<Vec<_>>().join(", ")
+            );
+            return Err(Invalid::new("nodes", problem));
+        }
+        let (user, name) = (&self.session.user, self.name.trim());
+        // Names are shown to administrators, so a password that was pasted by mistake must not become one.
+        if !(1..=MAX_APP_PASSWORD_NAME_BYTES).contains(&name.len()) || is_app_password(name) {
+            return Err(Invalid::new("name", "enter a short name, such as the device that will use the password"));
+        }
+        if self.lifetime.is_some_and(|lifetime| !(MIN_LIFETIME..=MAX_APP_PASSWORD_LIFETIME).contains(&lifetime)) {
+            return Err(Invalid::new("expires_in", "an app password's lifetime must be from 1 minute to 366 days"));
+        }
+        let stored = state.stored_app_passwords(user).map(|(_, password)| password);
+        let valid: Vec<_> = stored.filter(|password| state.is_app_password_valid(user, password, now)).collect();
+        if valid.iter().any(|password| password.client == self.client && password.name == name) {
+            return Err(Invalid::new("name", "you already have a password with this name for this app"));
+        }
+        if valid.len() >= MAX_APP_PASSWORDS {
+            let problem = format!("you already have {MAX_APP_PASSWORDS} app passwords: revoke one first");
+            return Err(Invalid::new("passwords", problem));
+        }
+        Ok(())
+    }
+}
+
+fn removal(user: &str, id: &str) -> Change {
+    Change::remove::<AppPassword>(&AppPassword::cell_id(user, id))
+}
+
+fn describe(name: &str, client: &str) -> Details {
+    [("name", name), ("app", client)].into_iter().map(|(key, value)| (key.to_owned(), json!(value))).collect()
+}
+
+impl Decision for CreateAppPassword {
+    type Value = CreatedAppPassword;
+    type Fault = AccountFault;
+
+    const NAME: &'static str = "create_app_password";
+
+    fn subject(&self) -> String {
+        self.session.user.clone()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        let name = self.name.trim();
+        let is_shown = name.len() <= MAX_APP_PASSWORD_NAME_BYTES && !is_app_password(name);
+        let client = before.get::<Client>(&self.client).map_or("", |_| &self.client);
+        let mut details = describe(if is_shown { name } else { "" }, client);
+        details.extend(self.lifetime.map(|lifetime| ("expires_in".to_owned(), json!(lifetime.as_secs()))));
+        details
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<CreatedAppPassword, AccountFault> {
+        let (state, now, Session { user, sub, .. }) = (on.state, on.now.wall, &self.session);
+        if !state.is_caught_up || state.is_recovering() {
+            return Err(LoginFault::NotReady.into());
+        }
+        self.session.permit(on)?;
+        self.check_app(state)?;
+        self.check(state, now)?;
+        let letters = Letters::generate(&on.crypto.bytes());
+        let record = AppPassword {
+            name: self.name.trim().to_owned(),
+            hash: letters.hash(*sub),
+            sub: *sub,
+            client: self.client.clone(),
+            created: now,
+            expires: self.lifetime.map(|lifetime| now.after(lifetime)),
+            is_mfa: state.counts_as_two_factors(user, self.session.is_mfa()),
+            marks: state.revocation_marks(user, &self.client),
+        };
+        let id = format!("{:016x}", u64::from_be_bytes(*on.crypto.bytes()));
+        let mut changes = vec![Change::put(AppPassword::cell_id(user, &id), &record)?];
+        // This keeps the number of a user's records within the limit.
+        let invalid =
+            state.stored_app_passwords(user).filter(|(_, one)| !state.is_app_password_valid(user, one, now));
+        changes.extend(invalid.map(|(id, _)| removal(user, id)));
+        Ok((CreatedAppPassword { id, password: letters.grouped() }, changes))
+    }
+}
+
+impl Decision for RevokeAppPasswords {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "revoke_app_passwords";
+
+    fn subject(&self) -> String {
+        self.user.clone()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        let Some(id) = &self.id else { return [("all".to_owned(), json!(true))].into_iter().collect() };
+        let password = before.get::<AppPassword>(&AppPassword::cell_id(&self.user, id));
+        password.map(|password| describe(&password.name, &password.client)).unwrap_or_default()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let (state, user) = (on.state, self.user.as_str());
+        if state.user(user).is_none() {
+            return Err(Stop::Missing(state.newer(DataKey::User(user.into())), Refusal::not_found("user", user)));
+        }
+        let Some(id) = &self.id else {
+            let removals = state.stored_app_passwords(user).map(|(id, _)| removal(user, id));
+            return Ok(((), Change::end_app_passwords(user, None, state).into_iter().chain(removals).collect()));
+        };
+        // The text may be the password itself, which must not reach the audit log.
+        if id.len() != ID_CHARS || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+            return Err(Refusal::invalid("id", "an app password's ID consists of 16 hexadecimal digits").into());
+        }
+        let cell = AppPassword::cell_id(user, id);
+        match state.get::<AppPassword>(&cell) {
+            Some(_) => Ok(((), vec![removal(user, id)])),
+            None => {
+                Err(Stop::Missing(state.newer(DataKey::AppPassword(cell)), Refusal::not_found("app password", id)))
+            }
+        }
+    }
+}
+
+/// Prints only the ID.
+impl std::fmt::Debug for CreatedAppPassword {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("CreatedAppPassword").field("id", &self.id).finish_non_exhaustive()
+    }
+}

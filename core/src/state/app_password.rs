@@ -1,0 +1,175 @@
+//! App passwords as they are stored, and the conditions under which one is revoked.
+//!
+//! A record is written once and never edited, so removing it is final. Revocations of several passwords must also reach
+//! those that another node creates concurrently, and must outlast cutoffs. So each writes a permanent mark, and a
+//! password is revoked wherever a mark is known that it does not record.
+
+use minicbor::{Decode, Encode};
+
+use super::text::check_text;
+use super::{AppProtocol, CellId, Client, Collection, KnownCutoffs, KnownWrites, Member, Sub, Subject, View, status};
+use crate::config::{MAX_ID_BYTES, MAX_STAY_TTL};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::time::Wall;
+
+/// The longest name of an app password.
+pub const MAX_APP_PASSWORD_NAME_BYTES: usize = 64;
+/// Separates the login name from the rest of a cell's ID.
+const SEPARATOR: char = '\u{1f}';
+
+/// A password that opens one LDAP or forward-auth app for one user. Its cell is [`AppPassword::cell_id`].
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct AppPassword {
+    /// The name that the user chose, usually that of a device.
+    #[n(0)]
+    pub name: String,
+    /// The SHA-256 hash of the owner's subject identifier and the password.
+    #[n(1)]
+    #[cbor(with = "minicbor::bytes")]
+    pub hash: [u8; 32],
+    /// The owner, because another user may get the login name later.
+    #[n(2)]
+    pub sub: Sub,
+    /// The app's ID.
+    #[n(3)]
+    pub client: String,
+    /// When the password was created.
+    #[n(4)]
+    pub created: Wall,
+    /// When the password expires, if ever.
+    #[n(5)]
+    pub expires: Option<Wall>,
+    /// Whether the sign-in that created the password counted as two factors.
+    #[n(6)]
+    pub is_mfa: bool,
+    /// The revocations that were known at creation.
+    #[n(7)]
+    pub marks: RevocationMarks,
+}
+
+/// The revocations that concern one user and one app, as a node knew them at some moment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct RevocationMarks {
+    /// The revocations of everything, including the acceptance of a backup.
+    #[n(0)]
+    cluster: KnownWrites,
+    /// The writes that ended all sessions of the user.
+    #[n(1)]
+    user: KnownWrites,
+    /// The writes that denied the user access to the app.
+    #[n(2)]
+    access: KnownWrites,
+    /// The writes that disabled or enabled the user.
+    #[n(3)]
+    user_status: KnownWrites,
+    /// The writes that deleted the app or reused its ID.
+    #[n(4)]
+    app_status: KnownWrites,
+    /// The cutoffs. Older builds write no marks, and neither does a user who exceeds a quota.
+    #[n(5)]
+    cutoffs: String,
+}
+
+impl Member for AppPassword {
+    const COLLECTION: Collection = Collection(49);
+    const NAME: &'static str = "app_passwords";
+
+    fn check(&self) -> Result<(), Invalid> {
+        check_text("name", &self.name, MAX_APP_PASSWORD_NAME_BYTES)?;
+        check_text("app", &self.client, MAX_ID_BYTES)
+    }
+}
+
+impl AppPassword {
+    /// The ID of the cell of a user's password. `id` is the password's public ID.
+    pub fn cell_id(user: &str, id: &str) -> String {
+        format!("{user}{SEPARATOR}{id}")
+    }
+
+    /// The cell whose every write revokes a user's existing passwords: those for one app, or all.
+    pub fn mark_cell(user: &str, client: Option<&str>) -> CellId {
+        CellId::new(
+            status::APP_PASSWORDS,
+            client.map_or_else(|| user.to_owned(), |id| AppPassword::cell_id(user, id)),
+        )
+    }
+}
+
+impl Client {
+    /// Whether users can sign in to this app with an app password.
+    pub fn accepts_app_passwords(&self) -> bool {
+        matches!(self.protocol(), AppProtocol::ForwardAuth | AppProtocol::Ldap)
+    }
+}
+
+fn subjects<'a>(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
+    [Subject::Everybody, Subject::Client(client), Subject::User(user), Subject::Access { user, client }]
+}
+
+impl View {
+    /// The revocations that a new password of this user for this app records.
+    pub fn revocation_marks(&self, user: &str, client: &str) -> RevocationMarks {
+        let known = |collection, id: &str| KnownWrites::of(self.live_writes(collection, id));
+        RevocationMarks {
+            cluster: self.token_resets(),
+            user: known(status::APP_PASSWORDS, user),
+            access: known(status::APP_PASSWORDS, &AppPassword::cell_id(user, client)),
+            user_status: known(status::USERS, user),
+            app_status: known(status::CLIENTS, client),
+            cutoffs: self.cutoffs(&subjects(user, client)).to_text(),
+        }
+    }
+
+    /// All records under a login name with their public IDs, including revoked ones.
+    pub fn stored_app_passwords(&self, user: &str) -> impl Iterator<Item = (&str, &AppPassword)> + use<'_> {
+        let prefix = AppPassword::cell_id(user, "");
+        let all = self.all::<AppPassword>(&prefix);
+        all.map_while(move |(id, password)| Some((id.strip_prefix(prefix.as_str())?, password)))
+    }
+
+    /// A user's passwords that are not revoked, with their public IDs, oldest first. Some may have expired.
+    pub fn app_passwords(&self, user: &str) -> Vec<(&str, &AppPassword)> {
+        let stored = self.stored_app_passwords(user);
+        let mut all: Vec<_> = stored.filter(|(_, one)| !self.is_app_password_revoked(user, one)).collect();
+        all.sort_by_key(|(_, password)| password.created);
+        all
+    }
+
+    /// Whether a password has reached its expiry time.
+    pub fn has_app_password_expired(&self, password: &AppPassword, now: Wall) -> bool {
+        password.expires.is_some_and(|expires| self.has_expired(expires, now))
+            && !mutants::on(Mutant::AppPasswordNeverExpires)
+    }
+
+    /// Whether a password under this login name is revoked.
+    pub fn is_app_password_revoked(&self, user: &str, password: &AppPassword) -> bool {
+        let AppPassword { sub, client, marks, .. } = password;
+        let knows = |known: &KnownWrites, collection, id: &str| known.include(self.live_writes(collection, id));
+        let knows_all_marks = self.knows_token_resets(&marks.cluster)
+            && knows(&marks.user, status::APP_PASSWORDS, user)
+            && knows(&marks.access, status::APP_PASSWORDS, &AppPassword::cell_id(user, client))
+            && knows(&marks.user_status, status::USERS, user)
+            && knows(&marks.app_status, status::CLIENTS, client);
+        let is_revoked = !knows_all_marks || self.is_cut_off(user, password);
+        is_revoked && !mutants::on(Mutant::AppPasswordOutlivesRevocation)
+            || self.user(user).is_none_or(|owner| owner.sub != *sub || owner.is_disabled)
+    }
+
+    /// The cells of the passwords that a cutoff revokes. They must be removed before that cutoff expires.
+    pub fn cut_off_app_passwords(&self) -> impl Iterator<Item = CellId> {
+        self.all::<AppPassword>("").filter_map(|(id, password)| {
+            let (user, _) = id.split_once(SEPARATOR)?;
+            self.is_cut_off(user, password).then(|| CellId::of::<AppPassword>(id.clone()))
+        })
+    }
+
+    fn is_cut_off(&self, user: &str, password: &AppPassword) -> bool {
+        let known = KnownCutoffs::parse(&password.marks.cutoffs).unwrap_or_default();
+        let subjects = subjects(user, &password.client);
+        // A much older cutoff may have expired already on the node that created the password.
+        self.voids(&subjects, &known) && self.has_cutoff_after(&subjects, password.created.before(MAX_STAY_TTL))
+    }
+}
