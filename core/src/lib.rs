@@ -7,6 +7,7 @@
 
 pub mod admin;
 pub mod admission;
+pub mod apps;
 pub mod ask;
 pub mod characters;
 mod codec;

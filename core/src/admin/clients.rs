@@ -11,6 +11,7 @@ use zeroize::Zeroizing;
 use super::key_set::with_key_set;
 use super::rename::{check_supported, stored_group};
 use super::{access, patched};
+use crate::apps;
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
@@ -19,8 +20,8 @@ use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
 use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
-    Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, Member, SharedSecrets, Sub, Subject, View,
-    status,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, Member, SharedSecrets, Sub,
+    Subject, View, status,
 };
 use crate::uri::with_small_host;
 
@@ -112,7 +113,11 @@ pub fn new_client(profile: &Json) -> Result<Client, Invalid> {
 pub(super) fn as_said(profile: &Json) -> Result<Client, Invalid> {
     let profile = with_key_set(profile, &Json::Null)?;
     let mut client = patched("client", &Client::default(), &profile)?;
-    if profile.get("grant_types").is_none() {
+    if client.protocol() != AppProtocol::OpenId {
+        if profile.get("token_endpoint_auth_method").is_none() && !client.protocol().has_secret() {
+            client.auth_method = ClientAuthMethod::None;
+        }
+    } else if profile.get("grant_types").is_none() {
         let is_public = !client.is_confidential();
         let signs_people_in = is_public || !client.redirect_uris.is_empty();
         let fits = |grant: &&Grant| {
@@ -192,6 +197,8 @@ fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> 
         Some(id) => (id.clone(), vacated(on, id)?),
         None => (Sub::random(*on.crypto.bytes::<16>()).to_string(), Vec::new()),
     };
+    let (client, further) = apps::prepare(on, &id, client, None)?;
+    changes.extend(further);
     let secret = match (client.auth_method.has_secret(), &given.secret) {
         (true, Some(given)) => Some((given.clone(), hash_of_given(given)?)),
         (true, None) => Some(fresh_secret(on)),
@@ -301,10 +308,11 @@ impl Decision for EditClient {
                  instead";
             return Err(Refusal::invalid("token_endpoint_auth_method", right).into());
         }
+        let (client, further) = apps::prepare(on, &self.id, client, Some(known))?;
         let change = Change::edit(on.state, &self.id, &client)?;
         let changes =
             change.into_iter().chain(pairwise::salt(on, &client)?).chain(unshared(&self.id, &client, known));
-        let changes = changes.chain(rule).collect();
+        let changes = changes.chain(rule).chain(further).collect();
         Ok((client, changes))
     }
 }
@@ -320,15 +328,14 @@ impl Decision for DeleteClient {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided {
-        if on.state.get::<Client>(&self.id).is_none() {
-            return Err(not_found(&self.id).into());
-        }
+        let client = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
         let mut changes = vec![
             Change::remove::<Client>(&self.id),
             Change::remove::<ClientSecret>(&self.id),
             Change::remove::<SharedSecrets>(&self.id),
         ];
         changes.extend(super::logos::removal(on.state, &self.id));
+        changes.extend(apps::removal(on, &self.id, client));
         if !mutants::on(Mutant::DenyLoses) {
             changes.push(Change::deny(status::CLIENTS, &self.id));
         }

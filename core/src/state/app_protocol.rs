@@ -30,6 +30,12 @@ impl AppProtocol {
         }
     }
 
+    /// Whether apps of this protocol can have a client secret. An LDAP app binds with it, and an MCP server uses it to
+    /// introspect tokens.
+    pub fn has_secret(self) -> bool {
+        matches!(self, AppProtocol::OpenId | AppProtocol::Ldap | AppProtocol::Mcp)
+    }
+
     /// The capability that every member needs before an app of this protocol is created.
     pub fn capability(self) -> Option<Capability> {
         match self {

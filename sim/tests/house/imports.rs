@@ -31,7 +31,14 @@ const CORE: &[(&str, &[&str])] = &[
         ],
     ),
     ("query", &["admission", "envelope", "wire", "state", "crdt", "config", "crypto", "fault", "time"]),
-    ("admin", &["oauth", "login", "ask", "state", "crdt", "config", "crypto", "fault", "time", "uri", "mutants"]),
+    (
+        "admin",
+        &["apps", "oauth", "login", "ask", "state", "crdt", "config", "crypto", "fault", "time", "uri", "mutants"],
+    ),
+    (
+        "apps",
+        &["oauth", "login", "ask", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"],
+    ),
     ("oauth", &["login", "ask", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
     ("login", &["ask", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
     ("characters", &["state"]),

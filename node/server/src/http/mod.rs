@@ -2,6 +2,7 @@
 
 mod account;
 mod admin;
+mod apps;
 mod console;
 mod login;
 mod middleware;
@@ -273,6 +274,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(ways_in::routes())
         .merge(password_login::routes())
         .merge(device::routes())
+        .merge(apps::routes())
         .merge(admin::routes().merge(trail::routes()).wrap(app, |routes, app| {
             routes
                 .layer(from_fn(input::inspect))

@@ -4,6 +4,7 @@
 mod check;
 pub mod docs;
 mod fill;
+pub mod protocols;
 pub mod quote;
 pub mod roles;
 pub mod values;

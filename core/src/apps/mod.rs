@@ -1,0 +1,55 @@
+//! Apps that do not use OpenID Connect: forward auth, LDAP, SAML and MCP servers. This module has what they share, and
+//! each protocol has a folder for its own decisions.
+
+pub mod forward_auth;
+mod identity;
+pub mod ldap;
+pub mod mcp;
+pub mod saml;
+
+pub use identity::AppIdentity;
+
+use crate::ask::{Change, Context, Refusal};
+use crate::state::{AppProtocol, Client};
+
+/// The profile fields of a protocol, by their JSON names, beyond those that every app has.
+pub fn protocol_fields(protocol: AppProtocol) -> &'static [&'static str] {
+    match protocol {
+        AppProtocol::OpenId => &[],
+        AppProtocol::ForwardAuth => forward_auth::FIELDS,
+        AppProtocol::Ldap => ldap::FIELDS,
+        AppProtocol::Saml => saml::FIELDS,
+        AppProtocol::Mcp => mcp::FIELDS,
+    }
+}
+
+/// Normalizes and validates the protocol's fields of a new or edited app. `known` is the stored app, and `None` for a
+/// new one. Returns the app to store, and further changes for the same transaction.
+///
+/// The caller has checked that the app has one protocol, that it is the protocol of `known`, that no field of another
+/// protocol is set, and that every member implements it. The caller also creates the secret, if the protocol has one.
+pub(crate) fn prepare(
+    on: &Context<'_>,
+    id: &str,
+    client: Client,
+    known: Option<&Client>,
+) -> Result<(Client, Vec<Change>), Refusal> {
+    match client.protocol() {
+        AppProtocol::OpenId => Ok((client, Vec::new())),
+        AppProtocol::ForwardAuth => forward_auth::prepare(on, id, client, known),
+        AppProtocol::Ldap => ldap::prepare(on, id, client, known),
+        AppProtocol::Saml => saml::prepare(on, id, client, known),
+        AppProtocol::Mcp => mcp::prepare(on, id, client, known),
+    }
+}
+
+/// The further changes when an app is deleted.
+pub(crate) fn removal(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
+    match client.protocol() {
+        AppProtocol::OpenId => Vec::new(),
+        AppProtocol::ForwardAuth => forward_auth::removal(on, id, client),
+        AppProtocol::Ldap => ldap::removal(on, id, client),
+        AppProtocol::Saml => saml::removal(on, id, client),
+        AppProtocol::Mcp => mcp::removal(on, id, client),
+    }
+}
