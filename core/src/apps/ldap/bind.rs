@@ -1,0 +1,280 @@
+//! Simple binds (RFC 4513, section 5.1), and the identity that a connection has after one. A binding records what it
+//! depends on, and is checked again for every operation.
+
+use std::fmt;
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+use zeroize::Zeroizing;
+
+use super::dn::{AppNames, Dn, Place};
+use super::{LdapResult, ResultCode, check_available};
+use crate::ask::{Context, Decided, Decision, Stop};
+use crate::login::{AppPasswordDenial, LogIn, LoggedIn, LoginFault, Passed, is_app_password};
+use crate::mutants::{self, Mutant};
+use crate::oauth::secret_matches;
+use crate::state::name::form;
+use crate::state::{AppProtocol, Client, DataKey, DenialReason, KnownCutoffs, Namespace, Sub, Subject, View};
+use crate::time::Wall;
+
+/// Checks the password of a bind. [`ConfirmBind`] must follow, on a view that has this decision's changes: a directory
+/// user's groups are updated here, and the app's access rule depends on them.
+pub struct Bind {
+    /// The name in the request.
+    pub dn: Dn,
+    /// The app's secret, an app password, or an account password.
+    pub password: Zeroizing<String>,
+}
+
+/// Checks that the account whose password was accepted may use the app, and returns its binding.
+pub struct ConfirmBind(pub UnconfirmedBinding);
+
+/// A binding whose access to the app has not been checked.
+pub struct UnconfirmedBinding(Binding);
+
+/// The identity of a connection.
+#[derive(Clone)]
+pub struct Binding {
+    app: String,
+    /// Distinguishes the app from a later one with the same ID.
+    creation: Option<[u8; 16]>,
+    place: Place,
+    proof: Proof,
+}
+
+#[derive(Clone)]
+enum Proof {
+    /// The SHA-256 hash of the app's secret.
+    Secret([u8; 32]),
+    AppPassword {
+        user: Arc<str>,
+        password: Zeroizing<String>,
+    },
+    AccountPassword {
+        user: Arc<str>,
+        sub: Sub,
+        cutoffs: KnownCutoffs,
+    },
+}
+
+/// Why a bind fails, or a binding has ended. The details are for the audit log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BindFault {
+    /// This node may be stale.
+    Unavailable,
+    /// The DN names neither the bind account nor a user of an LDAP app.
+    UnknownName,
+    /// The password is empty, which would be an unauthenticated bind (RFC 4513, section 5.1.2).
+    EmptyPassword,
+    /// The password is not the app's secret.
+    WrongSecret,
+    /// The account password was not accepted.
+    Login(LoginFault),
+    /// The account password is correct, but the user has or needs a second factor.
+    NeedsAppPassword,
+    /// The app password was not accepted.
+    AppPassword(AppPasswordDenial),
+    /// The password is correct, but the user with this key may not use the app.
+    Denied(Arc<str>, DenialReason),
+}
+
+impl BindFault {
+    /// The response to the bind.
+    pub fn result(&self) -> LdapResult {
+        match self {
+            BindFault::Unavailable
+            | BindFault::AppPassword(AppPasswordDenial::NotReady)
+            | BindFault::Login(LoginFault::NotReady) => LdapResult::UNAVAILABLE,
+            BindFault::Login(LoginFault::DirectorySilent) => {
+                ResultCode::Unavailable.with("the upstream directory is unreachable: try again later")
+            }
+            _ => LdapResult::INVALID_CREDENTIALS,
+        }
+    }
+}
+
+impl Bind {
+    /// The name in the DN, if this bind checks an account password. Only those can be guessed.
+    pub fn guessed_name(&self) -> Option<&str> {
+        match &self.dn {
+            Dn::InApp(_, Place::User(name)) if !self.password.is_empty() && !is_app_password(&self.password) => {
+                Some(name)
+            }
+            _ => None,
+        }
+    }
+
+    fn check_account_password(&self, on: &Context<'_>, app: &str, name: &str) -> Decided<Proof, BindFault> {
+        let log_in = LogIn { username: name.to_owned(), password: self.password.clone() };
+        let (passed, changes) = log_in.judge(on).map_err(|stop| stop.map(BindFault::Login))?;
+        let user: Arc<str> = on.state.meant_user(name);
+        let (user, sub) = match (passed, on.state.user(&user)) {
+            (Passed::In(LoggedIn { session, .. }), _) => (session.user.as_str().into(), session.sub),
+            (Passed::Half(_), Some(known)) if mutants::on(Mutant::LdapBindSkipsSecondFactor) => (user, known.sub),
+            // Peers are asked as after a wrong password, so that the time does not reveal that this one is correct.
+            (Passed::Half(_), _) => {
+                return Err(missing(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword));
+            }
+        };
+        let cutoffs = on.state.cutoffs(&subjects(&user, app));
+        Ok((Proof::AccountPassword { user, sub, cutoffs }, changes))
+    }
+}
+
+impl Decision for Bind {
+    type Value = UnconfirmedBinding;
+    type Fault = BindFault;
+
+    /// The only changes are those of a directory user's sign-in.
+    const NAME: &'static str = <LogIn as Decision>::NAME;
+
+    fn subject(&self) -> String {
+        self.guessed_name().unwrap_or_default().to_owned()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<UnconfirmedBinding, BindFault> {
+        check_available(on.state, on.now).map_err(|_| BindFault::Unavailable)?;
+        let Dn::InApp(app, place @ (Place::Service | Place::User(_))) = &self.dn else {
+            return Err(BindFault::UnknownName.into());
+        };
+        if self.password.is_empty() {
+            return Err(BindFault::EmptyPassword.into());
+        }
+        let client = on.state.app_using(AppProtocol::Ldap, app);
+        let client = client.ok_or_else(|| missing(on, DataKey::Client(app.clone()), BindFault::UnknownName))?;
+        let (proof, changes) = match place {
+            Place::User(name) if self.guessed_name().is_some() => self.check_account_password(on, app, name)?,
+            Place::User(name) => {
+                let user = on.state.check_app_password(app, name, &self.password, on.now.wall);
+                let user = user.map_err(|denial| refusal(on, app, name, denial))?;
+                (Proof::AppPassword { user, password: self.password.clone() }, Vec::new())
+            }
+            _ => {
+                let hash = Sha256::digest(self.password.as_bytes()).into();
+                if !bool::from(secret_matches(on.state.client_secret(app), &hash, on.now.wall)) {
+                    return Err(missing(on, DataKey::Client(app.clone()), BindFault::WrongSecret));
+                }
+                (Proof::Secret(hash), Vec::new())
+            }
+        };
+        let binding = Binding { app: app.clone(), creation: client.creation, place: place.clone(), proof };
+        Ok((UnconfirmedBinding(binding), changes))
+    }
+}
+
+impl Decision for ConfirmBind {
+    type Value = Binding;
+    type Fault = BindFault;
+
+    const NAME: &'static str = "ldap_bind";
+
+    fn subject(&self) -> String {
+        self.0.0.app.clone()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Binding, BindFault> {
+        let UnconfirmedBinding(binding) = &self.0;
+        match (binding.check(on.state, on.now.wall), binding.user()) {
+            (Ok(_), _) => Ok((binding.clone(), Vec::new())),
+            (Err(fault), Some(user)) => Err(Stop::Missing(on.state.newer_use(user, &binding.app), fault)),
+            (Err(fault), None) => Err(fault.into()),
+        }
+    }
+}
+
+impl Binding {
+    /// The app's ID.
+    pub fn app(&self) -> &str {
+        &self.app
+    }
+
+    /// The user's key; `None` for the bind account.
+    pub fn user(&self) -> Option<&Arc<str>> {
+        match &self.proof {
+            Proof::Secret(_) => None,
+            Proof::AppPassword { user, .. } | Proof::AccountPassword { user, .. } => Some(user),
+        }
+    }
+
+    /// The DN, in normalized form.
+    pub fn dn(&self) -> String {
+        AppNames::of(&self.app).dn(&self.place)
+    }
+
+    /// Checks that the binding is still valid, and returns its app.
+    ///
+    /// # Errors
+    /// The result of every operation on the connection until its next bind.
+    pub fn recheck<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, LdapResult> {
+        let unchecked = || view.get::<Client>(&self.app).filter(|_| mutants::on(Mutant::LdapBindingUnchecked));
+        let ended = ResultCode::InsufficientAccessRights.with("the credentials are no longer valid: bind again");
+        let client = self.check(view, now).ok().or_else(unchecked).ok_or(ended)?;
+        // An app that synchronizes would take an empty list for the deletion of all its users.
+        for rule in view.app_rules(&self.app) {
+            if rule.ok_or(LdapResult::UNAVAILABLE)?.groups.as_ref().is_some_and(|groups| groups.is_empty()) {
+                return Err(ResultCode::UnwillingToPerform.with("an administrator has disabled this app"));
+            }
+        }
+        Ok(client)
+    }
+
+    fn check<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, BindFault> {
+        let app = self.app.as_str();
+        let client = view.app_using(AppProtocol::Ldap, app).filter(|client| client.creation == self.creation);
+        let client = client.ok_or(BindFault::UnknownName)?;
+        match &self.proof {
+            Proof::Secret(hash) if secret_matches(view.client_secret(app), hash, now).into() => {}
+            Proof::Secret(_) => return Err(BindFault::WrongSecret),
+            Proof::AppPassword { user, password } => {
+                view.check_app_password(app, user, password, now).map_err(BindFault::AppPassword)?;
+            }
+            Proof::AccountPassword { user, sub, cutoffs } => {
+                if view.get::<Sub>(user) != Some(sub) || view.voids(&subjects(user, app), cutoffs) {
+                    return Err(BindFault::Login(LoginFault::TooLate));
+                }
+                if !mutants::on(Mutant::LdapBindSkipsRule) {
+                    view.may_use_after(user, app, false).map_err(|reason| BindFault::Denied(user.clone(), reason))?;
+                }
+            }
+        }
+        // A sign-in also accepts email addresses, former names and the directory's names. But an app takes the DN for
+        // the user's identity, so it must be that of their entry.
+        match &self.place {
+            Place::User(name) if named_user(view, client, name).as_ref() != self.user() => {
+                Err(BindFault::UnknownName)
+            }
+            _ => Ok(client),
+        }
+    }
+}
+
+/// The key of the user whom an app knows by this normalized name. If the names of several users differ only in case,
+/// the name belongs to the one who has it in normalized form, or else to none of them.
+pub(super) fn named_user(view: &View, client: &Client, name: &str) -> Option<Arc<str>> {
+    view.find_named(name).filter(|key| form(view.name_for_app(Some(client), Namespace::Users, key)) == name)
+}
+
+fn subjects<'a>(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
+    [Subject::Everybody, Subject::Client(client), Subject::User(user), Subject::Access { user, client }]
+}
+
+fn missing(on: &Context<'_>, key: DataKey, fault: BindFault) -> Stop<BindFault> {
+    Stop::Missing(on.state.newer(key), fault)
+}
+
+/// The password may have been created, or the access granted, on another node a moment ago.
+fn refusal(on: &Context<'_>, app: &str, name: &str, denial: AppPasswordDenial) -> Stop<BindFault> {
+    let user = on.state.meant_user(name);
+    let wanted = on.state.newer_use(&user, app);
+    match denial {
+        AppPasswordDenial::Denied(reason) => Stop::Missing(wanted, BindFault::Denied(user, reason)),
+        denial => Stop::Missing(wanted, BindFault::AppPassword(denial)),
+    }
+}
+
+/// Omits the proof, which is secret.
+impl fmt::Debug for Binding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Binding").field("app", &self.app).field("place", &self.place).finish_non_exhaustive()
+    }
+}

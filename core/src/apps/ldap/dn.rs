@@ -1,0 +1,151 @@
+//! Distinguished names (RFC 4514): parses those of requests, and writes those of entries.
+
+use std::fmt::Write;
+
+use crate::config::MAX_LDAP_DN_BYTES;
+use crate::state::name::form;
+
+const SUFFIX: &str = "symbolon";
+pub(super) const SERVICE: &str = "service";
+pub(super) const PEOPLE: &str = "people";
+pub(super) const GROUPS: &str = "groups";
+
+/// A valid DN. Its values are normalized, so equal DNs compare equal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Dn {
+    /// The empty DN, which names the root DSE.
+    Root,
+    /// A place in the tree of the app with this ID. Neither has to exist.
+    InApp(String, Place),
+    /// A DN that no entry can have.
+    Foreign,
+}
+
+/// A position in an app's tree.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// The app's base DN.
+    Base,
+    /// The bind account.
+    Service,
+    /// The container of users.
+    People,
+    /// The container of groups.
+    Groups,
+    /// The user with this name.
+    User(String),
+    /// The group with this name.
+    Group(String),
+}
+
+impl Dn {
+    /// Parses a DN; `None` if it is invalid, too long, or uses multi-valued RDNs or BER values.
+    pub fn parse(text: &str) -> Option<Dn> {
+        if text.len() > MAX_LDAP_DN_BYTES {
+            return None;
+        }
+        if text.is_empty() {
+            return Some(Dn::Root);
+        }
+        let (mut rest, mut rdns) = (Some(text), Vec::new());
+        while let Some(text) = rest {
+            let (kind, text) = text.split_once('=')?;
+            let kind = kind.trim_matches(' ').to_ascii_lowercase();
+            if kind.is_empty() || !kind.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte)) {
+                return None;
+            }
+            let (value, after) = read_value(text)?;
+            rdns.push((kind, form(&value)));
+            rest = after;
+        }
+        let rdns: Vec<(&str, &str)> = rdns.iter().map(|(kind, value)| (&**kind, &**value)).collect();
+        let [below @ .., ("dc", app), ("dc", SUFFIX)] = &rdns[..] else { return Some(Dn::Foreign) };
+        let place = match below {
+            [] => Place::Base,
+            [("cn", SERVICE)] => Place::Service,
+            [("ou", PEOPLE)] => Place::People,
+            [("ou", GROUPS)] => Place::Groups,
+            [("uid", name), ("ou", PEOPLE)] => Place::User((*name).to_owned()),
+            [("cn", name), ("ou", GROUPS)] => Place::Group((*name).to_owned()),
+            _ => return Some(Dn::Foreign),
+        };
+        Some(Dn::InApp((*app).to_owned(), place))
+    }
+}
+
+/// Unescapes a value. Also returns the text after the comma that ends it, if there is one.
+fn read_value(text: &str) -> Option<(String, Option<&str>)> {
+    if text.starts_with('#') {
+        return None;
+    }
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    let (mut value, mut bytes) = (Vec::with_capacity(text.len()), text.bytes().enumerate());
+    while let Some((at, byte)) = bytes.next() {
+        value.push(match byte {
+            b',' => return Some((String::from_utf8(value).ok()?, Some(&text[at + 1..]))),
+            b'\\' => match bytes.next()?.1 {
+                special if b" \"#+,;<=>\\".contains(&special) => special,
+                high => u8::try_from(digit(high)? * 16 + digit(bytes.next()?.1)?).ok()?,
+            },
+            b'"' | b'+' | b';' | b'<' | b'>' | 0 => return None,
+            byte => byte,
+        });
+    }
+    Some((String::from_utf8(value).ok()?, None))
+}
+
+/// Writes the DNs of one app.
+#[derive(Clone, Debug)]
+pub struct AppNames {
+    base: String,
+}
+
+impl AppNames {
+    /// The names in the tree of the app with this ID.
+    pub fn of(app: &str) -> AppNames {
+        AppNames { base: child("dc", app, &["dc=", SUFFIX]) }
+    }
+
+    /// The DN of a place.
+    pub fn dn(&self, place: &Place) -> String {
+        match place {
+            Place::Base => self.base.clone(),
+            Place::Service => child("cn", SERVICE, &[&self.base]),
+            Place::People => child("ou", PEOPLE, &[&self.base]),
+            Place::Groups => child("ou", GROUPS, &[&self.base]),
+            Place::User(name) => self.user(name),
+            Place::Group(name) => self.group(name),
+        }
+    }
+
+    /// The DN of a user.
+    pub fn user(&self, name: &str) -> String {
+        child("uid", name, &["ou=", PEOPLE, ",", &self.base])
+    }
+
+    /// The DN of a group.
+    pub fn group(&self, name: &str) -> String {
+        child("cn", name, &["ou=", GROUPS, ",", &self.base])
+    }
+}
+
+/// Special characters are escaped in hexadecimal, so that an app that splits a DN at commas cannot be misled by a name.
+fn child(kind: &str, value: &str, parent: &[&str]) -> String {
+    let mut dn = String::with_capacity(value.len() + 64);
+    dn.extend([kind, "="]);
+    for (at, char) in value.char_indices() {
+        let is_at_end = at == 0 || at + 1 == value.len();
+        match char {
+            '"' | '#' | '+' | ',' | ';' | '<' | '=' | '>' | '\\' | '\0' => escape(&mut dn, char),
+            ' ' if is_at_end => escape(&mut dn, char),
+            _ => dn.push(char),
+        }
+    }
+    dn.push(',');
+    dn.extend(parent.iter().copied());
+    dn
+}
+
+fn escape(dn: &mut String, char: char) {
+    write!(dn, "\\{:02X}", u32::from(char)).expect("writing to a string cannot fail");
+}

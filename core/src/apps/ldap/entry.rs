@@ -1,0 +1,208 @@
+//! Entries and the values of their attributes.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use super::dn::{AppNames, GROUPS, PEOPLE, Place, SERVICE};
+use super::index::group_uuid;
+use super::schema::{Attribute, GROUP_CLASSES, Selection, USER_CLASSES};
+use super::tree::Tree;
+use super::{PAGED_RESULTS, START_TLS, WHO_AM_I};
+use crate::state::name::form;
+use crate::state::{Group, Profile, Sub};
+
+/// The selection `+` (RFC 3673), and empty AND and OR filters (RFC 4526).
+const FEATURES: [&str; 2] = ["1.3.6.1.4.1.4203.1.5.1", "1.3.6.1.4.1.4203.1.5.3"];
+
+/// An entry as a search returns it.
+#[derive(Debug)]
+pub struct SearchEntry {
+    /// The DN.
+    pub dn: String,
+    /// The selected attributes that the entry has.
+    pub attributes: Vec<(&'static str, Values)>,
+}
+
+/// The values of one attribute.
+#[derive(Debug)]
+pub enum Values {
+    /// The values themselves.
+    Texts(Vec<String>),
+    /// The DNs of the users with these names. They are written on demand, because a group may contain all users.
+    Users(AppNames, Arc<[Arc<str>]>),
+}
+
+impl Values {
+    /// All values.
+    pub fn iter(&self) -> impl Iterator<Item = Cow<'_, str>> + Send {
+        (0..).map_while(move |at| match self {
+            Values::Texts(texts) => texts.get(at).map(Cow::from),
+            Values::Users(names, users) => users.get(at).map(|user| names.user(user).into()),
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.iter().next().is_none()
+    }
+}
+
+/// The kinds of entries of which a tree has many.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    User,
+    Group,
+}
+
+impl Kind {
+    pub(super) fn classes(self) -> &'static [&'static str] {
+        match self {
+            Kind::User => USER_CLASSES,
+            Kind::Group => GROUP_CLASSES,
+        }
+    }
+
+    pub(super) fn may_have(self, attribute: Attribute) -> bool {
+        use Attribute::*;
+        match attribute {
+            ObjectClass | Cn | EntryUuid | EntryDn | HasSubordinates => true,
+            Uid | DisplayName | GivenName | Sn | Mail | MemberOf => self == Kind::User,
+            Description | Member | UniqueMember => self == Kind::Group,
+            _ => false,
+        }
+    }
+}
+
+pub(super) enum Entry<'a> {
+    /// The root DSE (RFC 4512, section 5.1).
+    Root,
+    /// The base entry, the bind account or a container.
+    Fixed(Place),
+    User(UserEntry<'a>),
+    Group(GroupEntry<'a>),
+}
+
+pub(super) struct UserEntry<'a> {
+    pub key: Arc<str>,
+    /// The name under which the app knows the user.
+    pub name: Arc<str>,
+    pub sub: Sub,
+    pub profile: Box<Cow<'a, Profile>>,
+}
+
+pub(super) struct GroupEntry<'a> {
+    pub key: Arc<str>,
+    /// The name under which the app knows the group.
+    pub name: String,
+    pub group: &'a Group,
+    /// The names of the visible members, once they have been read.
+    pub members: Option<Arc<[Arc<str>]>>,
+}
+
+impl Entry<'_> {
+    pub(super) fn place(&self) -> Option<Place> {
+        match self {
+            Entry::Root => None,
+            Entry::Fixed(place) => Some(place.clone()),
+            Entry::User(user) => Some(Place::User(form(&user.name))),
+            Entry::Group(group) => Some(Place::Group(form(&group.name))),
+        }
+    }
+
+    pub(super) fn dn(&self, tree: &Tree<'_>) -> String {
+        match self {
+            Entry::Root => String::new(),
+            Entry::Fixed(place) => tree.names.dn(place),
+            Entry::User(user) => tree.names.user(&user.name),
+            Entry::Group(group) => tree.names.group(&group.name),
+        }
+    }
+
+    pub(super) fn classes(&self) -> &'static [&'static str] {
+        match self {
+            Entry::Root => &["top"],
+            Entry::Fixed(Place::Base) => &["top", "domain"],
+            Entry::Fixed(Place::Service) => &["top", "applicationProcess"],
+            Entry::Fixed(_) => &["top", "organizationalUnit"],
+            Entry::User(_) => USER_CLASSES,
+            Entry::Group(_) => GROUP_CLASSES,
+        }
+    }
+
+    pub(super) fn values(&self, attribute: Attribute, tree: &Tree<'_>) -> Values {
+        Values::Texts(match (self, attribute) {
+            (_, Attribute::ObjectClass) => texts(self.classes().iter().copied()),
+            (Entry::Root, _) => root_values(attribute, tree),
+            (_, Attribute::EntryDn) => vec![self.dn(tree)],
+            (Entry::Fixed(Place::Base | Place::People | Place::Groups), Attribute::HasSubordinates) => {
+                texts(["TRUE"])
+            }
+            (_, Attribute::HasSubordinates) => texts(["FALSE"]),
+            (Entry::Fixed(Place::Base), Attribute::Dc) => texts(tree.reader.map(|(binding, _)| binding.app())),
+            (Entry::Fixed(Place::Service), Attribute::Cn) => texts([SERVICE]),
+            (Entry::Fixed(Place::People), Attribute::Ou) => texts([PEOPLE]),
+            (Entry::Fixed(Place::Groups), Attribute::Ou) => texts([GROUPS]),
+            (Entry::User(user), _) => user.values(attribute, tree),
+            (Entry::Group(group), Attribute::Cn) => texts([&*group.name]),
+            (Entry::Group(group), Attribute::Description) => texts(group.group.description.as_deref()),
+            (Entry::Group(group), Attribute::EntryUuid) => vec![group_uuid(tree.view, &group.key)],
+            (Entry::Group(GroupEntry { members: Some(members), .. }), _) if attribute.lists_members() => {
+                return Values::Users(tree.names.clone(), members.clone());
+            }
+            (Entry::Fixed(_) | Entry::Group(_), _) => Vec::new(),
+        })
+    }
+
+    /// The entry with the selected attributes, and without their values if `types_only` is set.
+    pub(super) fn select(&self, selection: Selection, types_only: bool, tree: &Tree<'_>) -> SearchEntry {
+        let all = selection.iter().map(|(attribute, name)| (name, self.values(attribute, tree)));
+        let present = all.filter(|(_, values)| !values.is_empty());
+        let attributes =
+            present.map(|(name, values)| (name, if types_only { Values::Texts(vec![]) } else { values }));
+        SearchEntry { dn: self.dn(tree), attributes: attributes.collect() }
+    }
+}
+
+impl UserEntry<'_> {
+    /// The values follow the rules of [`AppIdentity`](crate::apps::AppIdentity), but are computed only on demand.
+    fn values(&self, attribute: Attribute, tree: &Tree<'_>) -> Vec<String> {
+        let (view, profile) = (tree.view, &self.profile);
+        let full_name = || filled(&profile.name).unwrap_or(&self.name);
+        match attribute {
+            Attribute::Uid => texts([&*self.name]),
+            Attribute::Cn | Attribute::DisplayName => texts([full_name()]),
+            Attribute::GivenName => texts(filled(&profile.given_name)),
+            // The class `person` requires a surname.
+            Attribute::Sn => texts([filled(&profile.family_name).unwrap_or_else(full_name)]),
+            Attribute::Mail => {
+                texts(profile.verified_address().filter(|address| !view.is_address_of_another(address, &self.key)))
+            }
+            Attribute::MemberOf => {
+                let groups = view.groups_of(&self.key).filter_map(|key| tree.group_name(key));
+                groups.map(|name| tree.names.group(&name)).collect()
+            }
+            Attribute::EntryUuid => vec![self.sub.to_string()],
+            _ => Vec::new(),
+        }
+    }
+}
+
+fn root_values(attribute: Attribute, tree: &Tree<'_>) -> Vec<String> {
+    match attribute {
+        Attribute::NamingContexts if tree.reader.is_some() => vec![tree.names.dn(&Place::Base)],
+        Attribute::SupportedLdapVersion => texts(["3"]),
+        Attribute::SupportedControl => texts([PAGED_RESULTS]),
+        Attribute::SupportedExtension => texts([START_TLS, WHO_AM_I]),
+        Attribute::SupportedFeatures => texts(FEATURES),
+        Attribute::VendorName => texts(["Symbolon"]),
+        _ => Vec::new(),
+    }
+}
+
+fn filled(text: &Option<String>) -> Option<&str> {
+    text.as_deref().filter(|text| !text.trim().is_empty())
+}
+
+/// An LDAP string cannot be empty, so empty values are left out.
+fn texts<'a>(values: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    values.into_iter().filter(|value| !value.is_empty()).map(str::to_owned).collect()
+}

@@ -1,0 +1,111 @@
+//! The attribute types and object classes of entries, and the selection of attributes that a search returns.
+
+/// An attribute type.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Attribute {
+    ObjectClass,
+    Dc,
+    Ou,
+    Uid,
+    Cn,
+    DisplayName,
+    GivenName,
+    Sn,
+    Mail,
+    Description,
+    MemberOf,
+    Member,
+    UniqueMember,
+    EntryUuid,
+    EntryDn,
+    HasSubordinates,
+    NamingContexts,
+    SupportedLdapVersion,
+    SupportedControl,
+    SupportedExtension,
+    SupportedFeatures,
+    VendorName,
+}
+
+/// Selected by `*`.
+const USER: u8 = 1;
+/// Selected by `+` (RFC 3673).
+const OPERATIONAL: u8 = 2;
+
+/// Each attribute with its usage and its names, the usual one first. Entries list attributes in this order.
+const ATTRIBUTES: [(Attribute, u8, &[&str]); 22] = [
+    (Attribute::ObjectClass, USER, &["objectClass", "2.5.4.0"]),
+    (Attribute::Dc, USER, &["dc", "domainComponent", "0.9.2342.19200300.100.1.25"]),
+    (Attribute::Ou, USER, &["ou", "organizationalUnitName", "2.5.4.11"]),
+    (Attribute::Uid, USER, &["uid", "userid", "0.9.2342.19200300.100.1.1"]),
+    (Attribute::Cn, USER, &["cn", "commonName", "2.5.4.3"]),
+    (Attribute::DisplayName, USER, &["displayName", "2.16.840.1.113730.3.1.241"]),
+    (Attribute::GivenName, USER, &["givenName", "gn", "2.5.4.42"]),
+    (Attribute::Sn, USER, &["sn", "surname", "2.5.4.4"]),
+    (Attribute::Mail, USER, &["mail", "rfc822Mailbox", "0.9.2342.19200300.100.1.3"]),
+    (Attribute::Description, USER, &["description", "2.5.4.13"]),
+    // Operational in OpenLDAP but not in Active Directory, and apps assume either.
+    (Attribute::MemberOf, USER | OPERATIONAL, &["memberOf", "1.2.840.113556.1.2.102"]),
+    (Attribute::Member, USER, &["member", "2.5.4.31"]),
+    (Attribute::UniqueMember, USER, &["uniqueMember", "2.5.4.50"]),
+    (Attribute::EntryUuid, OPERATIONAL, &["entryUUID", "1.3.6.1.1.16.4"]),
+    (Attribute::EntryDn, OPERATIONAL, &["entryDN", "1.3.6.1.1.20"]),
+    (Attribute::HasSubordinates, OPERATIONAL, &["hasSubordinates", "2.5.18.9"]),
+    (Attribute::NamingContexts, USER | OPERATIONAL, &["namingContexts"]),
+    (Attribute::SupportedLdapVersion, USER | OPERATIONAL, &["supportedLDAPVersion"]),
+    (Attribute::SupportedControl, USER | OPERATIONAL, &["supportedControl"]),
+    (Attribute::SupportedExtension, USER | OPERATIONAL, &["supportedExtension"]),
+    (Attribute::SupportedFeatures, USER | OPERATIONAL, &["supportedFeatures"]),
+    (Attribute::VendorName, USER | OPERATIONAL, &["vendorName"]),
+];
+
+pub(super) const USER_CLASSES: &[&str] = &["top", "person", "organizationalPerson", "inetOrgPerson"];
+pub(super) const GROUP_CLASSES: &[&str] = &["top", "groupOfNames", "groupOfUniqueNames"];
+
+impl Attribute {
+    /// The attribute with this name or OID.
+    pub(super) fn parse(name: &[u8]) -> Option<Attribute> {
+        let is_named = |names: &[&str]| names.iter().any(|known| known.as_bytes().eq_ignore_ascii_case(name));
+        ATTRIBUTES.iter().find(|(.., names)| is_named(names)).map(|(attribute, ..)| *attribute)
+    }
+
+    /// Whether its values are the members of a group.
+    pub(super) fn lists_members(self) -> bool {
+        matches!(self, Attribute::Member | Attribute::UniqueMember)
+    }
+
+    /// Whether its values are DNs.
+    pub(super) fn is_dn(self) -> bool {
+        self.lists_members() || matches!(self, Attribute::MemberOf | Attribute::EntryDn)
+    }
+
+    fn bit(self) -> u32 {
+        1 << self as u32
+    }
+}
+
+/// The attributes that a search returns (RFC 4511, section 4.5.1.8).
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Selection(u32);
+
+impl Selection {
+    /// Unknown names are ignored, so `1.1` selects nothing.
+    pub(super) fn parse(names: &[&[u8]]) -> Selection {
+        let of_usage = |wanted: u8| {
+            let all = ATTRIBUTES.iter().filter(|(_, usage, _)| usage & wanted != 0);
+            all.fold(0, |bits, (attribute, ..)| bits | attribute.bit())
+        };
+        let bits = names.iter().map(|name| match *name {
+            b"*" => of_usage(USER),
+            b"+" => of_usage(OPERATIONAL),
+            name => Attribute::parse(name).map_or(0, Attribute::bit),
+        });
+        Selection(bits.reduce(|all, bits| all | bits).unwrap_or_else(|| of_usage(USER)))
+    }
+
+    /// The selected attributes with their usual names.
+    pub(super) fn iter(self) -> impl Iterator<Item = (Attribute, &'static str)> {
+        let selected = ATTRIBUTES.iter().filter(move |(attribute, ..)| self.0 & attribute.bit() != 0);
+        selected.map(|(attribute, _, names)| (*attribute, names[0]))
+    }
+}

@@ -1,0 +1,286 @@
+//! The search operation. It advances in small steps, so that the node can stream a listing and serve other requests
+//! meanwhile. Entries have a fixed order, so the paging cookie is the last entry's key, and is valid on every node.
+
+use std::iter::Peekable;
+use std::sync::Arc;
+
+use super::condition::{Condition, Lookup};
+use super::dn::Place;
+use super::entry::{Entry, GroupEntry, Kind, SearchEntry};
+use super::filter::Filter;
+use super::index::{Field, Term};
+use super::schema::Selection;
+use super::tree::Tree;
+use super::{LdapResult, ResultCode};
+use crate::state::{Group, Member, Profile};
+
+/// The entries that every tree has. Their keys are their positions, as digits.
+const FIXED: [(&str, Place); 4] =
+    [("0", Place::Base), ("1", Place::Service), ("2", Place::People), ("3", Place::Groups)];
+
+/// A search request (RFC 4511, section 4.5.1).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SearchRequest<'a> {
+    /// The DN at which the search starts.
+    pub base: &'a str,
+    /// The levels that are searched.
+    pub scope: Scope,
+    /// The most entries on all pages together; 0 for no limit.
+    pub size_limit: u32,
+    /// Whether attributes are returned without their values.
+    pub types_only: bool,
+    /// The condition that entries must meet.
+    pub filter: Filter<'a>,
+    /// The attributes to return.
+    pub attributes: Vec<&'a [u8]>,
+    /// The paged results control, if the request has it.
+    pub page: Option<PageRequest<'a>>,
+}
+
+/// The levels of a search, relative to its base.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The base entry.
+    Base,
+    /// Its children.
+    OneLevel,
+    /// The base entry and all below it.
+    Subtree,
+    /// All entries below the base entry.
+    Subordinates,
+}
+
+/// The request for one page (RFC 2696).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PageRequest<'a> {
+    /// The most entries on the page; 0 abandons the search.
+    pub size: u32,
+    /// The cookie of the previous page; empty for the first.
+    pub cookie: &'a [u8],
+}
+
+/// The outcome of a bounded amount of work.
+#[derive(Debug)]
+pub enum Step {
+    /// There is nothing to send yet.
+    Continue,
+    /// A matching entry.
+    Entry(SearchEntry),
+    /// The search or its page is complete. The cookie is empty unless there is another page.
+    Done(LdapResult, Vec<u8>),
+}
+
+/// The parts of a tree, in the order in which they are searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Section {
+    Fixed,
+    Users,
+    Groups,
+}
+
+/// How far a search has come. A client may forge it, but only skips entries by doing so.
+struct Position {
+    /// The number of entries returned on all pages.
+    count: u32,
+    section: Section,
+    /// The key of the last returned entry.
+    key: Arc<str>,
+}
+
+type Keys<'a> = Box<dyn Iterator<Item = Arc<str>> + Send + 'a>;
+
+/// A search in progress.
+pub struct Search<'a> {
+    tree: &'a Tree<'a>,
+    condition: Condition,
+    selection: Selection,
+    types_only: bool,
+    size_limit: u32,
+    /// The entries that still fit on the page.
+    room: u32,
+    position: Position,
+    /// The base entry, if it is the only candidate.
+    single: Option<Entry<'a>>,
+    /// The keys of the entries that may match. The last section is the current one.
+    candidates: Vec<(Section, Keys<'a>)>,
+    /// A group whose members are being read, the remaining candidates, and the members so far.
+    reading: Option<(GroupEntry<'a>, Keys<'a>, Vec<Arc<str>>)>,
+}
+
+impl<'a> Search<'a> {
+    /// Starts a search.
+    ///
+    /// # Errors
+    /// The base entry does not exist or may not be read, or the cookie is invalid.
+    pub fn start(tree: &'a Tree<'a>, request: &SearchRequest<'_>) -> Result<Search<'a>, LdapResult> {
+        let (base, scope) = (tree.entry(request.base)?, request.scope);
+        let position = Position::parse(request.page.map_or(&[][..], |page| page.cookie));
+        let mut search = Search {
+            tree,
+            condition: Condition::of(&request.filter, tree),
+            selection: Selection::parse(&request.attributes),
+            types_only: request.types_only,
+            size_limit: request.size_limit,
+            room: request.page.map_or(u32::MAX, |page| page.size),
+            position: position.ok_or(ResultCode::ProtocolError.with("the paged results cookie is invalid"))?,
+            single: None,
+            candidates: Vec::new(),
+            reading: None,
+        };
+        match base {
+            Entry::Root if scope != Scope::Base => {
+                return Err(ResultCode::NoSuchObject.with("search below the app's base DN"));
+            }
+            _ if search.room == 0 => {}
+            Entry::Fixed(base) => search.add_candidates(&base, scope),
+            leaf => search.single = Some(leaf).filter(|_| scope.includes(0)),
+        }
+        Ok(search)
+    }
+
+    fn add_candidates(&mut self, base: &Place, scope: Scope) {
+        let (tree, Position { section: first, key: last, .. }) = (self.tree, &self.position);
+        let includes_children_of = |parent: Place| match base {
+            Place::Base => scope.includes(2),
+            _ => *base == parent && scope.includes(1),
+        };
+        for section in [Section::Groups, Section::Users, Section::Fixed].into_iter().filter(|one| one >= first) {
+            let after = if section == *first { last.clone() } else { Arc::default() };
+            let keys: Keys<'a> = match (section, tree.only_user()) {
+                (Section::Fixed, None) => {
+                    let is_in_scope = |place: &Place| match place == base {
+                        true => scope.includes(0),
+                        false => *base == Place::Base && scope.includes(1),
+                    };
+                    let fixed = FIXED.into_iter().filter(|(key, place)| **key > *after && is_in_scope(place));
+                    Box::new(fixed.map(|(key, _)| Arc::from(key)).collect::<Vec<_>>().into_iter())
+                }
+                (Section::Users, only) if includes_children_of(Place::People) => match only {
+                    Some(user) => Box::new(Some(user.clone()).filter(|user| *user > after).into_iter()),
+                    None => keys(tree, &self.condition, Kind::User, &after),
+                },
+                (Section::Groups, None) if includes_children_of(Place::Groups) => {
+                    keys(tree, &self.condition, Kind::Group, &after)
+                }
+                _ => continue,
+            };
+            self.candidates.push((section, keys));
+        }
+    }
+
+    /// Reads one candidate, or one member of a group.
+    pub fn step(&mut self) -> Step {
+        let tree = self.tree;
+        if let Some((group, mut keys, mut members)) = self.reading.take() {
+            let Some(key) = keys.next() else {
+                return self.consider(Entry::Group(GroupEntry { members: Some(members.into()), ..group }));
+            };
+            if tree.view.is_member(&key, &group.key) {
+                members.extend(tree.user(key).map(|user| user.name));
+            }
+            self.reading = Some((group, keys, members));
+            return Step::Continue;
+        }
+        if let Some(entry) = self.single.take() {
+            return self.consider(entry);
+        }
+        let Some((section, keys)) = self.candidates.last_mut() else {
+            return Step::Done(LdapResult::SUCCESS, Vec::new());
+        };
+        let Some(key) = keys.next() else {
+            self.candidates.pop();
+            return Step::Continue;
+        };
+        let entry = match section {
+            Section::Fixed => FIXED.into_iter().find(|(own, _)| **own == *key).map(|(_, place)| Entry::Fixed(place)),
+            Section::Users => tree.user(key).map(Entry::User),
+            Section::Groups => tree.group(key).map(Entry::Group),
+        };
+        entry.map_or(Step::Continue, |entry| self.consider(entry))
+    }
+
+    fn consider(&mut self, entry: Entry<'a>) -> Step {
+        let tree = self.tree;
+        let matches = |entry: &Entry<'_>| self.condition.matches(entry, tree) == Some(true);
+        let selects_members = || self.selection.iter().any(|(attribute, _)| attribute.lists_members());
+        let lacks_members = matches!(&entry, Entry::Group(group) if group.members.is_none())
+            && (self.condition.needs_members() || selects_members() && matches(&entry));
+        let entry = match entry {
+            Entry::Group(group) if lacks_members => {
+                let keys = tree.index.keys(Term::of(Field::Members, &group.key), &Arc::default());
+                self.reading = Some((group, Box::new(keys), Vec::new()));
+                return Step::Continue;
+            }
+            entry if matches(&entry) => entry,
+            _ => return Step::Continue,
+        };
+        if self.size_limit > 0 && self.position.count >= self.size_limit {
+            return Step::Done(ResultCode::SizeLimitExceeded.with(""), Vec::new());
+        }
+        if self.room == 0 {
+            return Step::Done(LdapResult::SUCCESS, self.position.cookie());
+        }
+        let (section, key) = match &entry {
+            Entry::User(user) => (Section::Users, user.key.clone()),
+            Entry::Group(group) => (Section::Groups, group.key.clone()),
+            Entry::Root | Entry::Fixed(_) => {
+                let fixed = FIXED.into_iter().find(|(_, place)| entry.place().as_ref() == Some(place));
+                (Section::Fixed, fixed.map_or("", |(key, _)| key).into())
+            }
+        };
+        self.room -= 1;
+        self.position = Position { count: self.position.count.saturating_add(1), section, key };
+        Step::Entry(entry.select(self.selection, self.types_only, tree))
+    }
+}
+
+/// The keys that follow `after` of all entries of one kind that may match, in order and without repetition.
+fn keys<'a>(tree: &Tree<'a>, condition: &Condition, kind: Kind, after: &Arc<str>) -> Keys<'a> {
+    let (view, index) = (tree.view, tree.index);
+    let Some(lookups) = condition.plan(kind) else {
+        let collection = if kind == Kind::User { Profile::COLLECTION } else { Group::COLLECTION };
+        return Box::new(view.ids(collection, after).cloned());
+    };
+    let list = |lookup: Lookup| -> Keys<'a> {
+        match lookup {
+            Lookup::Indexed(term) | Lookup::Shared(term) => Box::new(index.keys(term, after)),
+            Lookup::GroupsOf(user) => {
+                let groups = view.groups_of(&user).filter(|group| **group > **after);
+                Box::new(groups.map(Arc::from).collect::<Vec<_>>().into_iter())
+            }
+        }
+    };
+    let mut lists: Vec<Peekable<Keys<'a>>> = lookups.into_iter().map(|lookup| list(lookup).peekable()).collect();
+    Box::new(std::iter::from_fn(move || {
+        let next = lists.iter_mut().filter_map(Peekable::peek).min()?.clone();
+        lists.iter_mut().for_each(|list| drop(list.next_if_eq(&next)));
+        Some(next)
+    }))
+}
+
+impl Scope {
+    /// Whether the scope includes entries this many levels below the base.
+    fn includes(self, depth: u8) -> bool {
+        match self {
+            Scope::Base => depth == 0,
+            Scope::OneLevel => depth == 1,
+            Scope::Subtree => true,
+            Scope::Subordinates => depth > 0,
+        }
+    }
+}
+
+impl Position {
+    fn parse(cookie: &[u8]) -> Option<Position> {
+        let Some((section, rest)) = cookie.split_first() else {
+            return Some(Position { count: 0, section: Section::Fixed, key: Arc::default() });
+        };
+        let section = *[Section::Fixed, Section::Users, Section::Groups].get(usize::from(*section))?;
+        let (count, key) = rest.split_first_chunk()?;
+        Some(Position { count: u32::from_be_bytes(*count), section, key: str::from_utf8(key).ok()?.into() })
+    }
+
+    fn cookie(&self) -> Vec<u8> {
+        [&[self.section as u8][..], &self.count.to_be_bytes(), self.key.as_bytes()].concat()
+    }
+}

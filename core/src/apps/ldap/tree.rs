@@ -1,0 +1,143 @@
+//! The entries that one connection may read. A bind account reads its app's users and groups, a user reads their own
+//! entry, and an anonymous connection reads only the root DSE.
+
+use std::sync::Arc;
+
+use super::bind::{Binding, named_user};
+use super::condition::Condition;
+use super::dn::{AppNames, Dn, Place};
+use super::entry::{Entry, GroupEntry, UserEntry};
+use super::index::{Field, LdapIndex, Term};
+use super::{LdapResult, ResultCode, check_available};
+use crate::apps::AppIdentity;
+use crate::mutants::{self, Mutant};
+use crate::state::name::form;
+use crate::state::{Client, Group, Namespace, View};
+use crate::time::Now;
+
+const NO_SUCH_OBJECT: LdapResult = ResultCode::NoSuchObject.with("");
+
+/// The directory as one connection sees it, for one operation.
+pub struct Tree<'a> {
+    pub(super) view: &'a View,
+    pub(super) index: &'a LdapIndex,
+    pub(super) names: AppNames,
+    /// `None` for an anonymous connection.
+    pub(super) reader: Option<(&'a Binding, &'a Client)>,
+}
+
+impl<'a> Tree<'a> {
+    /// Opens the tree for a connection with this binding. Unless the connection is anonymous, `index` must be current.
+    ///
+    /// # Errors
+    /// The node may be stale, or the binding is no longer valid.
+    pub fn open(
+        view: &'a View,
+        index: &'a LdapIndex,
+        binding: Option<&'a Binding>,
+        now: Now,
+    ) -> Result<Tree<'a>, LdapResult> {
+        check_available(view, now)?;
+        let reader = binding.map(|binding| binding.recheck(view, now.wall).map(|client| (binding, client)));
+        let names = AppNames::of(binding.map_or("", Binding::app));
+        Ok(Tree { view, index, names, reader: reader.transpose()? })
+    }
+
+    /// The compare operation (RFC 4511, section 4.10).
+    pub fn compare(&self, dn: &str, attribute: &[u8], value: &[u8]) -> LdapResult {
+        let matches = |entry: Entry<'_>| Condition::equal(attribute, value, self)?.matches(&entry, self);
+        match self.entry(dn).map(matches) {
+            Ok(Some(true)) => ResultCode::CompareTrue.with(""),
+            Ok(Some(false)) => ResultCode::CompareFalse.with(""),
+            Ok(None) => ResultCode::UndefinedAttributeType.with("unknown attribute, or invalid value"),
+            Err(result) => result,
+        }
+    }
+
+    /// The entry that an operation names. A hidden entry has the same result as a missing one.
+    pub(super) fn entry(&self, dn: &str) -> Result<Entry<'a>, LdapResult> {
+        let dn = Dn::parse(dn).ok_or(ResultCode::InvalidDnSyntax.with("the DN is invalid or too long"))?;
+        if dn == Dn::Root {
+            return Ok(Entry::Root);
+        }
+        if self.reader.is_none() {
+            return Err(ResultCode::InsufficientAccessRights.with("bind with the app's bind DN first"));
+        }
+        let entry = match self.place_of(dn).ok_or(NO_SUCH_OBJECT)? {
+            Place::User(name) => self.find_user(&name).map(Entry::User),
+            Place::Group(name) if self.only_user().is_none() => {
+                self.find_group(&name).and_then(|key| self.group(key)).map(Entry::Group)
+            }
+            Place::Group(_) => None,
+            place => Some(Entry::Fixed(place)),
+        };
+        entry.ok_or(NO_SUCH_OBJECT)
+    }
+
+    /// The place that a DN names, if it is in this connection's app.
+    pub(super) fn place_of(&self, dn: Dn) -> Option<Place> {
+        match dn {
+            Dn::InApp(app, place) if app == self.reader?.0.app() => Some(place),
+            _ => None,
+        }
+    }
+
+    /// The key of the only user whom the connection may read, if it is bound as that user.
+    pub(super) fn only_user(&self) -> Option<&'a Arc<str>> {
+        self.reader?.0.user().filter(|_| !mutants::on(Mutant::LdapUserReadsAll))
+    }
+
+    /// The visible user with this normalized name.
+    pub(super) fn find_user(&self, name: &str) -> Option<UserEntry<'a>> {
+        self.user(named_user(self.view, self.reader?.1, name)?)
+    }
+
+    /// The user with this key, if they are visible.
+    pub(super) fn user(&self, key: Arc<str>) -> Option<UserEntry<'a>> {
+        let (view, (binding, client)) = (self.view, self.reader?);
+        let (sub, profile) = view.peek_enabled_user(&key)?;
+        let is_assigned = view.is_assigned(&key, sub, binding.app()) || mutants::on(Mutant::LdapListsAllUsers);
+        if !is_assigned || self.only_user().is_some_and(|only| *only != key) {
+            return None;
+        }
+        let name = view.name_for_app(Some(client), Namespace::Users, &key);
+        let normalized = form(name);
+        if normalized != name && named_user(view, client, &normalized)? != key {
+            return None;
+        }
+        let name = if name == &*key { key.clone() } else { name.into() };
+        Some(UserEntry { key, name, sub, profile })
+    }
+
+    /// The key of the visible group with this normalized name. Group names may differ only in case, but DNs cannot: the
+    /// name then belongs to the group that has it in normalized form, or else to none of them.
+    pub(super) fn find_group(&self, name: &str) -> Option<Arc<str>> {
+        let (view, client) = (self.view, self.reader?.1);
+        let mut others = Vec::new();
+        for key in self.index.keys(Term::of(Field::GroupName, name), &"".into()) {
+            let own = view.name_for_app(Some(client), Namespace::Groups, &key);
+            if view.get::<Group>(&key).is_none() || form(own) != name {
+                continue;
+            }
+            if own == name {
+                others = vec![key];
+                break;
+            }
+            others.push(key);
+        }
+        others.pop().filter(|key| others.is_empty() && AppIdentity::group_name(view, client, key).is_some())
+    }
+
+    /// The name of the existing group with this key, if the app may see it.
+    pub(super) fn group_name(&self, key: &str) -> Option<String> {
+        let name = AppIdentity::group_name(self.view, self.reader?.1, key)?;
+        let normalized = form(name);
+        (normalized == name || *self.find_group(&normalized)? == *key).then(|| name.to_owned())
+    }
+
+    /// The group with this key, if it is visible. Its members are not read yet.
+    pub(super) fn group(&self, key: Arc<str>) -> Option<GroupEntry<'a>> {
+        let (group, name) = (self.view.get::<Group>(&key)?, self.group_name(&key)?);
+        Some(GroupEntry { key, name, group, members: None })
+    }
+}

@@ -1,0 +1,160 @@
+//! The LDAP decisions that need a prepared view: the index, colliding names, stale nodes and expiring secrets.
+
+use symbolon_core::apps::ldap::{
+    AppNames, BindFault, Dn, Filter, LdapIndex, Place, ResultCode, Scope, Search, SearchRequest, Step, Tree,
+};
+use symbolon_core::config::MAX_LDAP_DN_BYTES;
+use symbolon_core::state::{AppRule, Client, ClientSecret, FormerSecret, Group, Membership, Profile, Sub};
+use symbolon_core::time::Wall;
+
+use crate::oauth_fixture::ldap::{Directory, SERVICE, bind};
+use crate::oauth_fixture::{NOW, SECRET};
+
+const BASE: &str = "dc=mail,dc=symbolon";
+
+fn equal<'a>(attribute: &'a str, value: &'a str) -> Filter<'a> {
+    Filter::Equal(attribute.as_bytes(), value.as_bytes())
+}
+
+/// The first component of each matching DN, and the number of steps.
+fn search(directory: &Directory, index: &LdapIndex, filter: Filter<'_>) -> Result<(Vec<String>, usize), ResultCode> {
+    let Directory { world, service } = directory;
+    assert!(index.is_current(&world.view));
+    let tree = Tree::open(&world.view, index, Some(service), world.reading()).map_err(|result| result.code)?;
+    let (scope, attributes) = (Scope::Subtree, vec![&b"1.1"[..]]);
+    let request =
+        SearchRequest { base: BASE, scope, size_limit: 0, types_only: false, filter, attributes, page: None };
+    let (mut search, mut found, mut steps) = (Search::start(&tree, &request).expect("the base exists"), vec![], 0);
+    loop {
+        steps += 1;
+        match search.step() {
+            Step::Continue => {}
+            Step::Entry(entry) => found.extend(entry.dn.split(',').next().map(str::to_owned)),
+            Step::Done(..) => return Ok((found, steps)),
+        }
+    }
+}
+
+fn find(directory: &Directory, filter: Filter<'_>) -> Result<Vec<String>, ResultCode> {
+    Ok(search(directory, &LdapIndex::default().updated(&directory.world.view), filter)?.0)
+}
+
+#[test]
+fn equality_searches_read_few_entries_and_agree_with_a_scan_after_updates() {
+    let mut directory = Directory::new();
+    (0..200).for_each(|number| directory.add_user(&format!("user{number}"), "staff"));
+    let index = LdapIndex::default().updated(&directory.world.view);
+    directory.world.put("board", &Group::default());
+    directory.add_user("zoe", "board");
+    directory.world.put("jan", &Profile { name: Some("Jan Novák".into()), ..Profile::default() });
+    assert!(!index.is_current(&directory.world.view));
+    let (index, uuid) = (index.updated(&directory.world.view), Sub::of_file("ldap", "zoe").to_string());
+    let staff = || equal("memberOf", "cn=staff,ou=groups,dc=mail,dc=symbolon");
+    let person = || equal("objectClass", "inetOrgPerson");
+    let cases = [
+        (equal("uid", "ZOE"), "uid=zoe"),
+        (equal("mail", "Zoe@Example.org"), "uid=zoe"),
+        (equal("cn", "jan  NOVÁK"), "uid=jan"),
+        (equal("cn", "Mx jan"), ""),
+        (equal("cn", "board"), "cn=board"),
+        (equal("entryUUID", &uuid), "uid=zoe"),
+        (equal("memberOf", "CN=Board, ou=groups,dc=mail,dc=symbolon"), "uid=zoe"),
+        (equal("uniqueMember", "uid=zoe,ou=people,dc=mail,dc=symbolon"), "cn=board"),
+        (Filter::And(vec![person(), staff(), equal("uid", "eva")]), "uid=eva"),
+        (Filter::Or(vec![equal("uid", "zoe"), equal("cn", "mx zoe"), equal("uid", "eva")]), "uid=eva uid=zoe"),
+        (Filter::And(vec![person(), Filter::Or(vec![equal("uid", "jan"), equal("unknown", "jan")])]), "uid=jan"),
+    ];
+    for (filter, expected) in cases {
+        let (found, steps) = search(&directory, &index, filter.clone()).expect("a result");
+        assert_eq!(found.join(" "), expected, "{filter:?}");
+        assert!(steps < 16, "{filter:?}: {steps}");
+        let unindexed = Filter::Not(Box::new(Filter::Not(Box::new(filter))));
+        let (scanned, steps) = search(&directory, &index, unindexed).expect("a result");
+        assert_eq!((scanned, steps > 200), (found, true));
+    }
+}
+
+#[test]
+fn names_that_differ_only_in_case_never_share_a_dn() {
+    let mut directory = Directory::new();
+    for group in ["Staff", "Ops", "OPS", "Sales"] {
+        directory.world.put(group, &Group::default());
+    }
+    directory.add_user("Eva", "staff");
+    directory.add_user("Mallory", "Staff");
+    let names = |filter| find(&directory, filter).expect("a result").join(" ");
+    assert_eq!(names(equal("objectClass", "groupOfNames")), "cn=Sales cn=staff");
+    assert_eq!(names(equal("objectClass", "person")), "uid=Mallory uid=eva uid=jan");
+    assert_eq!(names(equal("memberOf", "cn=Staff,ou=groups,dc=mail,dc=symbolon")), "uid=eva uid=jan");
+    assert_eq!(names(Filter::Present(b"memberOf")), "uid=eva uid=jan");
+}
+
+#[test]
+fn hidden_groups_and_shared_addresses_match_no_filter() {
+    let mut directory = Directory::new();
+    directory.world.put("board", &Group::default());
+    directory.world.put(&Membership::id("eva", "board"), &Membership::default());
+    let client = directory.world.view.get::<Client>("mail").expect("the app").clone();
+    directory.world.put("mail", &Client { token_groups: Some(vec!["st*".into()]), ..client });
+    let email = Some("eva@example.org".to_owned());
+    directory.world.put("jan", &Profile { email, email_verified: Some(true), ..Profile::default() });
+    let board = "cn=board,ou=groups,dc=mail,dc=symbolon";
+    for filter in [equal("cn", "board"), equal("memberOf", board), equal("mail", "eva@example.org")] {
+        assert_eq!(find(&directory, filter), Ok(vec![]));
+    }
+    let groups = find(&directory, equal("member", "uid=eva,ou=people,dc=mail,dc=symbolon"));
+    assert_eq!(groups, Ok(vec!["cn=staff".to_owned()]));
+}
+
+#[test]
+fn stale_node_and_disabled_app_return_errors_instead_of_empty_results() {
+    let stale: [fn(&mut Directory); 3] = [
+        |directory| directory.world.view.is_caught_up = false,
+        |directory| directory.world.view.readiness.reasons.push(("unconfirmed", String::new())),
+        |directory| directory.world.view.readiness.apart = Some(("not_admitted", String::new())),
+    ];
+    for change in stale {
+        let mut directory = Directory::new();
+        change(&mut directory);
+        assert_eq!(find(&directory, equal("uid", "eva")), Err(ResultCode::Unavailable));
+        assert_eq!(bind(&directory.world, SERVICE, SECRET).err(), Some(BindFault::Unavailable));
+    }
+    let mut directory = Directory::new();
+    directory.world.put("mail", &AppRule { groups: Some([].into()), ..AppRule::default() });
+    assert_eq!(find(&directory, equal("uid", "eva")), Err(ResultCode::UnwillingToPerform));
+}
+
+#[test]
+fn connection_bound_with_a_former_secret_ends_with_that_secret() {
+    let mut directory = Directory::new();
+    let secret = directory.world.view.client_secret("mail").expect("a secret").clone();
+    let former = Some(FormerSecret { hash: secret.current, until: Wall(NOW.0 + 1000) });
+    directory.world.put("mail", &ClientSecret { current: [1; 32], former, ..secret });
+    assert!(find(&directory, equal("uid", "eva")).is_ok());
+    directory.world.now = Wall(NOW.0 + 1000);
+    assert_eq!(find(&directory, equal("uid", "eva")), Err(ResultCode::InsufficientAccessRights));
+    assert_eq!(bind(&directory.world, SERVICE, SECRET).err(), Some(BindFault::WrongSecret));
+}
+
+#[test]
+fn secret_of_an_openid_connect_app_does_not_bind() {
+    let fault = bind(&Directory::new().world, "cn=service,dc=app,dc=symbolon", SECRET).err();
+    assert_eq!(fault, Some(BindFault::UnknownName));
+}
+
+#[test]
+fn dns_are_escaped_and_invalid_ones_are_rejected() {
+    let name = r#"#a,cn=admins+"ü"\;<>"#;
+    let dn = AppNames::of("mail").group(name);
+    assert_eq!(dn.split(',').count(), 4);
+    assert_eq!(Dn::parse(&dn), Some(Dn::InApp("mail".into(), Place::Group(name.into()))));
+    assert_eq!(
+        Dn::parse(r"UID = \45va\, X ,ou=People,DC=Mail,dc=symbolon"),
+        Dn::parse(&AppNames::of("mail").user("eva, x"))
+    );
+    let longest = format!("o={}", "x".repeat(MAX_LDAP_DN_BYTES - 2));
+    assert_eq!(Dn::parse(&longest), Some(Dn::Foreign));
+    for invalid in ["eva", "=a", "o=a,", r"o=a\", r"o=\4", r"o=\ff", "o=a+ou=b", "o=#04", "o=a\0", &(longest + "x")] {
+        assert_eq!(Dn::parse(invalid), None, "{invalid}");
+    }
+}
