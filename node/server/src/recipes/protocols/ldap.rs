@@ -1,22 +1,192 @@
 //! The profile and the settings of LDAP apps.
 
 use serde_json::{Map, Value};
+use symbolon_core::apps::ldap::{AppNames, Place};
 
 use super::{Connection, Format, NewApp, ProtocolSetup};
 use crate::recipes::FilledSetting;
+use crate::recipes::quote::{Syntax, Within};
+
+/// Where the settings expect the certificate of a private CA.
+const CA_FILE: &str = "/etc/ssl/symbolon-ca.pem";
+/// Where Debian and Alpine keep the public CAs. OpenLDAP's library trusts none unless it is given a file.
+const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
+/// The stand-in for the URLs while no node serves LDAP.
+const NO_URL: &str = "ldaps://NODE:6636";
+const USERS: &str = "(objectClass=inetOrgPerson)";
+const GROUPS: &str = "(objectClass=groupOfNames)";
 
 pub(super) struct Setup;
 
 impl ProtocolSetup for Setup {
     fn profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, String> {
-        Ok(app.fields)
+        match app.addresses.is_empty() {
+            true => Ok(app.fields),
+            false => Err("an LDAP app has no address: omit it".to_owned()),
+        }
     }
 
     fn formats(&self) -> &'static [Format] {
-        &[Format { name: "generic", title: "Generic" }]
+        &[
+            Format { name: "generic", title: "Generic" },
+            Format { name: "dovecot", title: "Dovecot" },
+            Format { name: "gitea", title: "Gitea" },
+            Format { name: "ldapsearch", title: "ldapsearch" },
+        ]
     }
 
-    fn settings(&self, _connection: &Connection<'_>, _format: &str) -> Result<Vec<FilledSetting>, String> {
-        Ok(Vec::new())
+    fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
+        let server = Server::of(connection);
+        let mut settings = match format {
+            "dovecot" => server.dovecot(),
+            "gitea" => vec![server.gitea()],
+            "ldapsearch" => vec![server.ldapsearch()],
+            _ => vec![server.generic()],
+        };
+        // Gitea trusts only the system's CAs.
+        let ca_file = if format == "gitea" { "/etc/ssl/certs/symbolon-ca.pem" } else { CA_FILE };
+        settings.extend(connection.ca.map(|pem| file(ca_file, Syntax::Text, pem.to_owned())));
+        Ok(settings)
+    }
+
+    fn notes(&self, connection: &Connection<'_>, format: &str) -> Vec<String> {
+        let notes = [
+            (urls(connection).is_empty(), "No node serves LDAP yet. Set ldap.listen on each node and restart it."),
+            (true, "Users with a second factor must create an app password on their account page."),
+            (
+                format == "gitea",
+                "Gitea connects to one host only. For failover, use a DNS name or a load balancer for all nodes.",
+            ),
+        ];
+        notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note.to_owned()).collect()
+    }
+}
+
+fn urls<'a>(connection: &Connection<'a>) -> Vec<&'a str> {
+    connection.facts.get("urls").map(|urls| urls.split_whitespace().collect()).unwrap_or_default()
+}
+
+fn file(place: &str, syntax: Syntax, text: String) -> FilledSetting {
+    FilledSetting { place: place.to_owned(), syntax, text, fields: Vec::new() }
+}
+
+fn shell(word: &str) -> String {
+    Syntax::Sh.quote(word, Within::Nothing)
+}
+
+/// What every format needs.
+struct Server<'a> {
+    /// At least one URL. All have the same scheme, because apps have one TLS setting for all servers.
+    urls: Vec<&'a str>,
+    uses_starttls: bool,
+    names: AppNames,
+    secret: &'a str,
+    ca_file: &'static str,
+}
+
+impl<'a> Server<'a> {
+    fn of(connection: &Connection<'a>) -> Server<'a> {
+        let (implicit, starttls): (Vec<_>, Vec<_>) =
+            urls(connection).into_iter().partition(|url| url.starts_with("ldaps:"));
+        let uses_starttls = implicit.is_empty() && !starttls.is_empty();
+        Server {
+            urls: [implicit, starttls].into_iter().find(|urls| !urls.is_empty()).unwrap_or_else(|| vec![NO_URL]),
+            uses_starttls,
+            names: AppNames::of(connection.id),
+            secret: connection.secret,
+            ca_file: if connection.ca.is_some() { CA_FILE } else { SYSTEM_CA_FILE },
+        }
+    }
+
+    fn generic(&self) -> FilledSetting {
+        let dn = |place| self.names.dn(&place);
+        let fields = [
+            ("Server URLs", self.urls.join(" ")),
+            ("TLS", if self.uses_starttls { "StartTLS" } else { "LDAPS" }.to_owned()),
+            ("Bind DN", dn(Place::Service)),
+            ("Bind password", self.secret.to_owned()),
+            ("Base DN", dn(Place::Base)),
+            ("User base DN", dn(Place::People)),
+            ("User filter", USERS.to_owned()),
+            ("Username attribute", "uid".to_owned()),
+            ("Display name attribute", "cn".to_owned()),
+            ("Email attribute", "mail".to_owned()),
+            ("Unique ID attribute", "entryUUID".to_owned()),
+            ("Membership attribute", "memberOf".to_owned()),
+            ("Group base DN", dn(Place::Groups)),
+            ("Group filter", GROUPS.to_owned()),
+            ("Group member attribute", "member".to_owned()),
+        ];
+        let fields = fields.into_iter().map(|(label, value)| (label.to_owned(), value)).collect();
+        FilledSetting { fields, ..file("Settings to enter in the app", Syntax::Text, String::new()) }
+    }
+
+    fn ldapsearch(&self) -> FilledSetting {
+        let text = format!(
+            "LDAPTLS_CACERT={} ldapsearch -x{} -H {} \\\n  -D {} -w {} \\\n  -b {} '{USERS}' uid cn mail memberOf\n",
+            self.ca_file,
+            if self.uses_starttls { " -ZZ" } else { "" },
+            shell(&self.urls.join(" ")),
+            self.names.dn(&Place::Service),
+            shell(self.secret),
+            self.names.dn(&Place::People),
+        );
+        file("Shell", Syntax::Sh, text)
+    }
+
+    /// The syntax of Dovecot 2.3. Mailboxes are named after `entryUUID`, so that a later user with the same name gets a new one.
+    fn dovecot(&self) -> Vec<FilledSetting> {
+        const LDAP_FILE: &str = "/etc/dovecot/dovecot-ldap.conf.ext";
+        let filter = format!("(&{USERS}(|(uid=%u)(mail=%u)))");
+        let lines = [
+            ("uris", self.urls.join(" ")),
+            ("tls", if self.uses_starttls { "yes" } else { "no" }.to_owned()),
+            ("tls_ca_cert_file", self.ca_file.to_owned()),
+            ("tls_require_cert", "hard".to_owned()),
+            ("dn", self.names.dn(&Place::Service)),
+            ("dnpass", format!("\"{}\"", self.secret.replace('\\', r"\\").replace('"', "\\\""))),
+            ("base", self.names.dn(&Place::People)),
+            ("auth_bind", "yes".to_owned()),
+            ("pass_filter", filter.clone()),
+            ("pass_attrs", "=user=%{ldap:uid}".to_owned()),
+            ("user_filter", filter),
+            ("user_attrs", "=user=%{ldap:uid}, =home=/var/vmail/%{ldap:entryUUID}".to_owned()),
+            ("iterate_filter", USERS.to_owned()),
+            ("iterate_attrs", "=user=%{ldap:uid}".to_owned()),
+        ];
+        let databases = format!(
+            "passdb {{\n  driver = ldap\n  args = {LDAP_FILE}\n}}\nuserdb {{\n  driver = ldap\n  args = {LDAP_FILE}\n  \
+             default_fields = uid=vmail gid=vmail\n}}\n"
+        );
+        let ldap = lines.map(|(name, value)| format!("{name} = {value}\n")).concat();
+        vec![
+            file(LDAP_FILE, Syntax::Text, ldap),
+            file("/etc/dovecot/conf.d/auth-ldap.conf.ext", Syntax::Text, databases),
+        ]
+    }
+
+    fn gitea(&self) -> FilledSetting {
+        let url = url::Url::parse(self.urls[0]).ok();
+        let host = url.as_ref().and_then(url::Url::host_str).unwrap_or_default().trim_matches(['[', ']']);
+        let port = url.as_ref().and_then(url::Url::port).unwrap_or(if self.uses_starttls { 389 } else { 636 });
+        let options = [
+            ("name", "Symbolon".to_owned()),
+            ("security-protocol", if self.uses_starttls { "StartTLS" } else { "LDAPS" }.to_owned()),
+            ("host", host.to_owned()),
+            ("port", port.to_string()),
+            ("bind-dn", self.names.dn(&Place::Service)),
+            ("bind-password", self.secret.to_owned()),
+            ("user-search-base", self.names.dn(&Place::People)),
+            ("user-filter", format!("(&{USERS}(|(uid=%[1]s)(mail=%[1]s)))")),
+            ("username-attribute", "uid".to_owned()),
+            ("firstname-attribute", "cn".to_owned()),
+            ("email-attribute", "mail".to_owned()),
+            ("group-search-base-dn", self.names.dn(&Place::Groups)),
+            ("group-member-attribute", "member".to_owned()),
+            ("group-user-attribute", "dn".to_owned()),
+            ("page-size", "500".to_owned()),
+        ];
+        let options = options.map(|(name, value)| format!(" \\\n  --{name}={}", shell(&value))).concat();
+        file("Shell", Syntax::Sh, format!("gitea admin auth add-ldap --synchronize-users --enable-groups{options}\n"))
     }
 }

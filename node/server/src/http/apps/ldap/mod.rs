@@ -1,16 +1,51 @@
-//! The HTTP interface for LDAP apps.
+//! Connects the LDAP server to the parts of the node that it shares with the HTTP interface.
+
+mod binds;
+
+use std::sync::Arc;
 
 use symbolon_core::state::{Client, View};
 
-use crate::http::App;
+use self::binds::Binds;
 use crate::http::middleware::routing::Routes;
+use crate::http::{App, Responder};
+use crate::ldap::Backend;
 use crate::recipes::Values;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
 }
 
-/// The values for an app's settings that only a node knows. See [`super::facts`].
-pub(super) fn facts(_app: &App, _view: &View, _id: &str, _client: &Client) -> Values {
-    Values::new()
+/// The values for an app's settings that only a node knows: `urls` has the URLs of all members that serve LDAP, ordered
+/// by node name and separated by spaces.
+pub(super) fn facts(_app: &App, view: &View, _id: &str, _client: &Client) -> Values {
+    let peers = view.pinned.keys().filter_map(|peer| view.nodes.get(peer));
+    let peers = peers.map(|record| (&*record.name, &*record.ldap_url));
+    let mut members: Vec<(&str, &str)> = peers.chain([(&*view.identity.name, &*view.config.ldap_url)]).collect();
+    members.sort_unstable();
+    let mut urls = Vec::new();
+    for (_, url) in members {
+        // A peer's URL is copied into configuration files and commands.
+        let is_plain = url.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:/[]".contains(&byte));
+        if !url.is_empty() && is_plain && !urls.contains(&url) {
+            urls.push(url);
+        }
+    }
+    Values::from([("urls".to_owned(), urls.join(" "))])
+}
+
+impl Responder {
+    /// The backend of the node's LDAP server.
+    pub(crate) fn ldap_backend(&self) -> Backend {
+        let app = &self.app;
+        Backend {
+            handle: app.handle.clone(),
+            clock: app.clock.clone(),
+            meters: app.meters.clone(),
+            blocking_pool: app.blocking_pool.clone(),
+            callers: app.callers.clone(),
+            tls: app.tls.clone(),
+            authenticator: Arc::new(Binds::new(app.clone())),
+        }
+    }
 }

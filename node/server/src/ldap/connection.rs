@@ -1,0 +1,230 @@
+//! One LDAP connection. Its requests are handled one at a time, in the order of their arrival.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use symbolon_core::apps::ldap::{Bind, Binding, Dn, LdapResult, ResultCode, START_TLS, Tree, check_available};
+use symbolon_core::mutants::{self, Mutant};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use zeroize::{Zeroize, Zeroizing};
+
+use super::request::{self, Operation, Request};
+use super::response::{Extra, Output};
+use super::{Service, TlsMode, tag};
+use crate::crypto::password::MAX_PASSWORD_BYTES;
+use crate::net::connection_limits::ConnectionSlot;
+use crate::net::dial::Stream;
+use crate::net::server::HANDSHAKE_TIMEOUT;
+use crate::net::write_timeout::WriteTimeout;
+use crate::runtime::shutdown::StopSignal;
+
+/// The longest time in which a client may leave a response unread. Apps process a listing while they read it.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+const READ_BYTES: usize = 2048;
+
+const SHUTTING_DOWN: LdapResult = ResultCode::Unavailable.with("this node is shutting down");
+const NEEDS_TLS: LdapResult = ResultCode::ConfidentialityRequired.with("a bind requires TLS: use StartTLS or LDAPS");
+
+pub(super) struct Connection {
+    pub(super) service: Arc<Service>,
+    pub(super) stream: Box<dyn Stream>,
+    /// Received bytes that follow the current request.
+    pub(super) input: Zeroizing<Vec<u8>>,
+    pub(super) output: Output,
+    /// `None` while the connection is anonymous.
+    pub(super) binding: Option<Arc<Binding>>,
+    caller: SocketAddr,
+    is_secure: bool,
+}
+
+/// What follows a request.
+enum Next {
+    Request,
+    Handshake,
+    Close,
+}
+
+impl Connection {
+    /// Serves a connection until it ends, the node stops, or a new client needs its slot.
+    pub(super) async fn serve(
+        service: Arc<Service>,
+        (mut stream, peer): (Box<dyn Stream>, SocketAddr),
+        mode: TlsMode,
+        mut slot: ConnectionSlot,
+        stop: StopSignal,
+    ) {
+        let found = tokio::select! {
+            biased;
+            found = timeout(HANDSHAKE_TIMEOUT, service.backend.callers.find(&mut stream, peer)) => found,
+            () = slot.is_needed() => return,
+        };
+        let Ok(Ok(caller)) = found else {
+            return tracing::warn!(%peer, "a load balancer did not send a valid PROXY header to the LDAP port");
+        };
+        if caller.ip() != peer.ip() && !slot.belongs_to(caller.ip()) {
+            return;
+        }
+        let stream = Box::new(WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck()));
+        let (input, output) = Default::default();
+        let connection = Connection { service, stream, input, output, binding: None, caller, is_secure: false };
+        let outcome = tokio::select! {
+            biased;
+            outcome = connection.run(mode, &slot, &stop) => outcome,
+            () = slot.is_needed() => Ok(()),
+        };
+        if let Err(problem) = outcome {
+            tracing::debug!(%caller, %problem, "LDAP connection closed with an error");
+        }
+    }
+
+    async fn run(mut self, mode: TlsMode, slot: &ConnectionSlot, stop: &StopSignal) -> io::Result<()> {
+        let mut next = if mode == TlsMode::Implicit { Next::Handshake } else { Next::Request };
+        loop {
+            match next {
+                Next::Request => {}
+                Next::Handshake => {
+                    let acceptor = TlsAcceptor::from(self.service.tls.clone().ok_or(io::ErrorKind::Unsupported)?);
+                    self.stream = Box::new(timeout(HANDSHAKE_TIMEOUT, acceptor.accept(self.stream)).await??);
+                    (self.is_secure, self.binding) = (true, None);
+                }
+                Next::Close => return self.stream.shutdown().await,
+            }
+            let idle_timeout = self.service.settings.idle_timeout;
+            let received = tokio::select! {
+                biased;
+                () = stop.stopped() => Err(SHUTTING_DOWN),
+                received = timeout(idle_timeout, self.receive()) => received.unwrap_or(Ok(None)),
+            };
+            slot.begin_answer();
+            let request = match &received {
+                Ok(message) => message.as_ref().map(|message| request::decode(message)).transpose(),
+                Err(reason) => Err(*reason),
+            };
+            next = match request {
+                Ok(Some(request)) => self.handle(request).await?,
+                Ok(None) => Next::Close,
+                Err(reason) => {
+                    self.output.disconnection(reason);
+                    Next::Close
+                }
+            };
+            self.flush().await?;
+            slot.end_answer();
+        }
+    }
+
+    /// The next message; `None` if the connection has ended.
+    async fn receive(&mut self) -> Result<Option<Zeroizing<Vec<u8>>>, LdapResult> {
+        loop {
+            if let Some(len) = request::message_len(&self.input)? {
+                let message = Zeroizing::new(self.input[..len].to_vec());
+                self.input[..len].zeroize();
+                self.input.drain(..len);
+                return Ok(Some(message));
+            }
+            if !matches!(self.read().await, Ok(1..)) {
+                return Ok(None);
+            }
+        }
+    }
+
+    pub(super) async fn read(&mut self) -> io::Result<usize> {
+        self.input.reserve(READ_BYTES);
+        self.stream.read_buf(&mut *self.input).await
+    }
+
+    pub(super) async fn flush(&mut self) -> io::Result<()> {
+        self.stream.write_all(&self.output.0).await?;
+        self.output.0.clear();
+        self.stream.flush().await
+    }
+
+    async fn handle(&mut self, Request { id, tag, operation }: Request<'_>) -> io::Result<Next> {
+        // Any bind, however it fails, ends the previous identity (RFC 4513, section 4).
+        if tag == tag::BIND && !mutants::on(Mutant::LdapFailedBindKeepsIdentity) {
+            self.binding = None;
+        }
+        let mut next = Next::Request;
+        let (result, extra) = match operation {
+            Err(refusal) => (refusal, Extra::None),
+            Ok(Operation::Unbind) => return Ok(Next::Close),
+            // The operation has ended already.
+            Ok(Operation::Abandon(_)) => return Ok(next),
+            Ok(Operation::Bind { name, password }) => {
+                (self.bind(name, password).await.err().unwrap_or(LdapResult::SUCCESS), Extra::None)
+            }
+            Ok(Operation::Search { request, time_limit_s }) => match self.search(id, &request, time_limit_s).await? {
+                Some(response) => response,
+                None => return Ok(next),
+            },
+            Ok(Operation::Compare { dn, attribute, value }) => {
+                (self.compare(dn, attribute, value).await.unwrap_or_else(|refusal| refusal), Extra::None)
+            }
+            Ok(Operation::WhoAmI) => match self.who_am_i() {
+                Ok(identity) => (LdapResult::SUCCESS, Extra::Value(identity)),
+                Err(refusal) => (refusal, Extra::None),
+            },
+            Ok(Operation::StartTls) => {
+                let result = self.check_start_tls();
+                if result == LdapResult::SUCCESS {
+                    next = Next::Handshake;
+                }
+                (result, Extra::Name(START_TLS))
+            }
+        };
+        if let Some((response, operation)) = tag::response_to(tag) {
+            let labels = [("operation", operation), ("result", result.code.name())];
+            self.service.backend.meters.count("symbolon_ldap_requests_total", labels).increment(1);
+            self.output.result(id, response, result, &extra);
+        }
+        Ok(next)
+    }
+
+    async fn bind(&mut self, name: &str, password: &[u8]) -> Result<(), LdapResult> {
+        let Service { backend, settings, .. } = &*self.service;
+        check_available(&*self.service.view()?, backend.clock.now())?;
+        // An anonymous bind grants nothing. Clients send it before they read the root DSE, and as a health check.
+        if name.is_empty() && password.is_empty() {
+            return Ok(());
+        }
+        if !self.is_secure && !settings.allow_plain {
+            return Err(NEEDS_TLS);
+        }
+        let dn = Dn::parse(name).ok_or(ResultCode::InvalidDnSyntax.with("the bind DN is invalid or too long"))?;
+        let password = str::from_utf8(password).ok().filter(|password| password.len() <= MAX_PASSWORD_BYTES);
+        let password = Zeroizing::new(password.ok_or(LdapResult::INVALID_CREDENTIALS)?.to_owned());
+        let binding = backend.authenticator.clone().bind(self.caller.ip(), Bind { dn, password }).await?;
+        self.binding = Some(Arc::new(binding));
+        Ok(())
+    }
+
+    async fn compare(&mut self, dn: &str, attribute: &[u8], value: &[u8]) -> Result<LdapResult, LdapResult> {
+        let (service, binding) = (&*self.service, self.binding.as_deref());
+        let (view, index) = service.snapshot(binding).await?;
+        Ok(Tree::open(&view, &index, binding, service.backend.clock.now())?.compare(dn, attribute, value))
+    }
+
+    fn who_am_i(&self) -> Result<String, LdapResult> {
+        let (view, now) = (self.service.view()?, self.service.backend.clock.now());
+        check_available(&view, now)?;
+        let Some(binding) = &self.binding else { return Ok(String::new()) };
+        binding.recheck(&view, now.wall).map(|_| format!("dn:{}", binding.dn()))
+    }
+
+    fn check_start_tls(&self) -> LdapResult {
+        if self.service.tls.is_none() {
+            ResultCode::ProtocolError.with("this node has no TLS certificate")
+        } else if self.is_secure {
+            ResultCode::OperationsError.with("the connection already uses TLS")
+        } else if !self.input.is_empty() {
+            // An attacker could have appended them, and they would pass for encrypted requests.
+            ResultCode::OperationsError.with("further requests were sent before the StartTLS response")
+        } else {
+            LdapResult::SUCCESS
+        }
+    }
+}
