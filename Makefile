@@ -22,7 +22,7 @@ PROFILE = dev
 TARGET = $(or $(CARGO_TARGET_DIR),target)
 # Naming one small test makes cargo choose the same features of every dependency as it does for `make test`.
 BINARIES = --workspace --bins --test closed_pipe
-MUTANTS = --workspace --features symbolon-core/mutants,symbolon-sim/mutants
+MUTANTS = --features symbolon-core/mutants,symbolon-sim/mutants
 
 # The suites of `make e2e`. Each is a script in node/e2e.
 SUITES = acme alerts apps browser clients helm ldap lifecycle openapi packages proxies upgrade
@@ -66,9 +66,8 @@ e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS=
 
 .PHONY: check
 check: lint ## run the lints, and the tests of the features `kerberos` and `mutants`
-	CARGO='$(CARGO)' .ci/kerberos
-	$(CARGO) test --locked $(MUTANTS) --test mutants --test example
-	$(CARGO) test --locked $(MUTANTS) --test core mutant
+	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --test mutants --test example
+	$(CARGO) test --locked --workspace $(MUTANTS) --test core mutant
 
 .PHONY: lint
 lint: tools ## check formatting, and lint Rust, scripts, workflows and dependencies; warnings are errors

@@ -18,3 +18,9 @@ jobs:
       - run: cargo build --release --locked --bin symbolon-sim
       - run: .ci/nightly --budget 30m -- target/release/symbolon-sim fuzz --world core
       - run: .ci/nightly --budget 30m -- target/release/symbolon-sim fuzz --world turmoil
+  extending:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: .ci/extending
