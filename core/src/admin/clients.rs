@@ -117,6 +117,7 @@ pub(super) fn as_said(profile: &Json) -> Result<Client, Invalid> {
         if profile.get("token_endpoint_auth_method").is_none() && !client.protocol().has_secret() {
             client.auth_method = ClientAuthMethod::None;
         }
+        apps::check_auth_method(&client)?;
     } else if profile.get("grant_types").is_none() {
         let is_public = !client.is_confidential();
         let signs_people_in = is_public || !client.redirect_uris.is_empty();
@@ -190,7 +191,7 @@ fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> 
         has_given_secret: given.secret.as_ref().map(|_| true),
         ..client.clone()
     };
-    let client = with_group_keys(on.state, client, &Client::default())?;
+    let client = with_group_keys(on.state, apps::checked(on.state, client, None)?, &Client::default())?;
     check(&client, &Client::default())?;
     check_offered(on, &client, &Client::default())?;
     let (id, mut changes) = match &given.id {
@@ -203,6 +204,9 @@ fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> 
         (true, Some(given)) => Some((given.clone(), hash_of_given(given)?)),
         (true, None) => Some(fresh_secret(on)),
         (false, None) => None,
+        (false, Some(_)) if !client.protocol().has_secret() => {
+            return Err(apps::foreign("client_secret", client.protocol()).into());
+        }
         (false, Some(_)) => {
             let method = client.auth_method.name();
             return Err(Refusal::invalid(
@@ -296,7 +300,7 @@ impl Decision for EditClient {
             has_given_secret: known.has_given_secret,
             ..with_small_hosts(client, known)
         };
-        let client = with_group_keys(on.state, client, known)?;
+        let client = with_group_keys(on.state, apps::checked(on.state, client, Some(known))?, known)?;
         check(&client, known)?;
         check_offered(on, &client, known)?;
         if client.auth_method.has_secret() && on.state.client_secret(&self.id).is_none() {

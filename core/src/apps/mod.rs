@@ -5,9 +5,12 @@ pub mod forward_auth;
 mod identity;
 pub mod ldap;
 pub mod mcp;
+mod profile;
 pub mod saml;
 
 pub use identity::AppIdentity;
+pub(crate) use profile::{check_auth_method, checked, foreign};
+pub use profile::{has_field, is_foreign_field};
 
 use crate::ask::{Change, Context, Refusal};
 use crate::state::{AppProtocol, Client};
@@ -15,7 +18,7 @@ use crate::state::{AppProtocol, Client};
 /// The profile fields of a protocol, by their JSON names, beyond those that every app has.
 pub fn protocol_fields(protocol: AppProtocol) -> &'static [&'static str] {
     match protocol {
-        AppProtocol::OpenId => &[],
+        AppProtocol::OpenId => profile::OAUTH_FIELDS,
         AppProtocol::ForwardAuth => forward_auth::FIELDS,
         AppProtocol::Ldap => ldap::FIELDS,
         AppProtocol::Saml => saml::FIELDS,

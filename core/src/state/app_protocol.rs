@@ -2,6 +2,7 @@
 //! logos and the audit log. An app of another protocol has no OAuth grant types, so an older build issues it nothing.
 
 use super::{Capability, Client, View};
+use crate::uri;
 
 /// How an app signs users in. It is fixed when the app is created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +20,26 @@ pub enum AppProtocol {
 }
 
 impl AppProtocol {
+    /// All protocols.
+    pub const ALL: [AppProtocol; 5] =
+        [AppProtocol::OpenId, AppProtocol::ForwardAuth, AppProtocol::Ldap, AppProtocol::Saml, AppProtocol::Mcp];
+
+    /// The protocol with this [name](AppProtocol::name).
+    pub fn parse(name: &str) -> Option<AppProtocol> {
+        AppProtocol::ALL.into_iter().find(|protocol| protocol.name() == name)
+    }
+
+    /// The profile field that selects the protocol. An app without any of them uses OpenID Connect.
+    pub fn selector(self) -> Option<&'static str> {
+        match self {
+            AppProtocol::OpenId => None,
+            AppProtocol::ForwardAuth => Some("protect"),
+            AppProtocol::Ldap => Some("ldap"),
+            AppProtocol::Saml => Some("saml_entity_id"),
+            AppProtocol::Mcp => Some("mcp_resource"),
+        }
+    }
+
     /// The stable name in API responses and audit entries.
     pub fn name(self) -> &'static str {
         match self {
@@ -61,6 +82,23 @@ impl Client {
             .into_iter()
             .find(|(is_selected, _)| *is_selected)
             .map_or(AppProtocol::OpenId, |(_, protocol)| protocol)
+    }
+
+    /// The URLs that the fields of a forward auth, SAML or MCP app contain.
+    pub fn protocol_urls(&self) -> impl Iterator<Item = &String> {
+        self.origins.iter().chain(&self.saml_acs_urls).chain(&self.mcp_resource)
+    }
+
+    /// The URL at which a user opens a forward auth or SAML app. `None` for other protocols, and for an app that has
+    /// only wildcard origins and no `client_uri`.
+    pub fn launch_url(&self, id: &str, issuer: &str) -> Option<String> {
+        match self.protocol() {
+            AppProtocol::ForwardAuth => self.client_uri.clone().or_else(|| {
+                self.origins.iter().find(|origin| !origin.contains('*')).map(|origin| format!("{origin}/"))
+            }),
+            AppProtocol::Saml => Some(format!("{}/saml/{}/login", issuer.trim_end_matches('/'), uri::encode(id))),
+            AppProtocol::OpenId | AppProtocol::Ldap | AppProtocol::Mcp => None,
+        }
     }
 }
 
