@@ -5,21 +5,47 @@ pub(super) mod ldap;
 pub(super) mod mcp;
 pub(super) mod saml;
 
+use symbolon_api::clients::AppConnection;
 use symbolon_core::state::{AppProtocol, Client, View};
 
 use crate::http::App;
 use crate::http::middleware::routing::Routes;
-use crate::recipes::Values;
+use crate::http::ops;
+use crate::recipes::{Values, values};
 
 pub(super) fn routes() -> Routes {
     forward_auth::routes().merge(ldap::routes()).merge(saml::routes()).merge(mcp::routes())
 }
 
+/// The details of the cluster that an app's settings contain.
+pub(super) fn connection(app: &App, view: &View, id: &str, client: &Client) -> AppConnection {
+    let peers = view.pinned.values().map(|peer| match view.nodes.get(&peer.node) {
+        Some(record) => (&*record.name, &*record.address),
+        None => ("", &*peer.address),
+    });
+    let mut members: Vec<(&str, &str)> = peers.chain([(&*view.identity.name, &*view.config.address)]).collect();
+    members.sort_unstable();
+    AppConnection {
+        issuer: view.config.issuer.trim_end_matches('/').to_owned(),
+        nodes: members.into_iter().map(|(_, address)| address.to_owned()).collect(),
+        ca: private_ca(app, client.protocol()),
+        facts: facts(app, view, id, client),
+    }
+}
+
+/// The CA certificate that an app must trust, if it is private.
+pub(super) fn private_ca(app: &App, protocol: AppProtocol) -> Option<String> {
+    // Forward auth and LDAP connect to the nodes themselves. Other apps see the certificate of a proxy, if there is one.
+    let sees_node =
+        matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Ldap) || app.callers.proxies.is_empty();
+    let has_acme = ops::acme(app).is_some_and(|acme| acme.settings.has_acme_issuer());
+    values::authority_in(&app.ca_files.as_ref().filter(|_| sees_node && !has_acme)?.of_authority()?)
+}
+
 /// The values for an app's settings that only a node knows, such as a listener's port or a signing certificate. They
 /// become [`Connection::facts`](crate::recipes::protocols::Connection::facts) in the CLI and the console, and must not
 /// contain secrets.
-#[allow(dead_code)]
-pub(super) fn facts(app: &App, view: &View, id: &str, client: &Client) -> Values {
+fn facts(app: &App, view: &View, id: &str, client: &Client) -> Values {
     match client.protocol() {
         AppProtocol::OpenId => Values::new(),
         AppProtocol::ForwardAuth => forward_auth::facts(app, view, id, client),

@@ -4,11 +4,14 @@
 mod forward_auth;
 mod ldap;
 mod mcp;
+mod request;
 mod saml;
 
 use serde_json::{Map, Value};
+use symbolon_api::clients::AppConnection;
 use symbolon_core::state::{AppProtocol, Client};
 
+pub use self::request::{AppRequest, METADATA_FIELD, add_metadata, address, all_recipes, find_recipe, selected_by};
 use super::{FilledSetting, Values};
 
 /// The setup of one protocol. Each error is a message for the administrator.
@@ -107,6 +110,37 @@ pub struct Connection<'a> {
     pub ca: Option<&'a str>,
     /// The values that only a node knows, from the protocol's `facts` function in `http::apps`.
     pub facts: &'a Values,
+}
+
+impl<'a> Connection<'a> {
+    /// The connection of a registered app to a cluster.
+    pub fn new(
+        (id, client): (&'a str, &'a Client),
+        cluster: &'a AppConnection,
+        secret: Option<&'a str>,
+    ) -> Connection<'a> {
+        let AppConnection { issuer, nodes, ca, facts } = cluster;
+        let (recipe, secret) = (request::recipe_of(client), secret.unwrap_or_default());
+        Connection { id, client, recipe, secret, issuer, nodes, ca: ca.as_deref(), facts }
+    }
+
+    /// The format that is named like the app's recipe or ID, or else the first.
+    pub fn default_format(&self, setup: &dyn ProtocolSetup) -> &'static str {
+        let own = setup.formats().iter().find(|format| format.name == self.recipe.unwrap_or(self.id));
+        own.or(setup.formats().first()).map_or("", |format| format.name)
+    }
+}
+
+/// Checks that a protocol has the format with this name.
+///
+/// # Errors
+/// A message that lists the available formats.
+pub fn format_named(setup: &dyn ProtocolSetup, name: &str) -> Result<&'static str, String> {
+    let names = || setup.formats().iter().map(|format| format.name);
+    names().find(|known| *known == name).ok_or_else(|| {
+        let known = Vec::from_iter(names()).join(", ");
+        format!("the settings of this app are not available as {name}; available formats: {known}")
+    })
 }
 
 /// The setup of a protocol; `None` for OpenID Connect, which has [`Recipe`](super::Recipe) files.
