@@ -5,32 +5,45 @@ use std::collections::BTreeSet;
 use clap::Subcommand;
 use serde_json::{Map, Value, json};
 use symbolon_api::clients::{ClientResponse, ClientSecret};
+use symbolon_core::state::AppProtocol;
 
 use super::fields::FOR;
+use super::protocol_apps::{self, AddArguments, RegisteredApp};
 use super::reach::{Reach, RemoteNode, segment};
 use super::recipes::found;
 use super::settings::{common_values, notes, print_filled, print_settings};
 use super::{Applied, WaitArgs, change, clients, holders, made, show};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
+use symbolon_server::recipes::protocols;
 use symbolon_server::recipes::values::{self, NO_RANDOM, NO_SECRET, general, random};
 use symbolon_server::recipes::wanted::{self, WantedApp, of_suffix, slug};
 use symbolon_server::recipes::{Addresses, Filling, Recipe, Values, nearest};
 
 /// `recipe=none` connects an app without a recipe, even if a recipe of that name exists.
-const WITHOUT: &str = "none";
+pub(super) const WITHOUT: &str = "none";
+
+const PROTOCOL_EXAMPLES: &str = "\
+Examples:
+  OpenID Connect  symbolon app add grafana https://grafana.example.org
+  Forward auth    symbolon app add wiki https://wiki.example.org protect=true
+  LDAP            symbolon app add mail ldap=true
+  SAML            symbolon app add crm saml_metadata=https://crm.example.org/saml/metadata
+  MCP server      symbolon app add tools mcp_resource=https://tools.example.org/mcp scope=tools";
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum AppCommand {
     /// Register an app, and print the settings to enter in it.
     ///
-    /// `symbolon recipe list` shows the apps that have a recipe. For any other app, pass its redirect URI.
+    /// `symbolon recipe list` shows the apps that have a recipe. For any other OpenID Connect app, pass its
+    /// redirect URI. To use another protocol, pass the field that selects it.
+    #[command(after_help = PROTOCOL_EXAMPLES)]
     Add(Add),
     /// Print the settings to enter in an app, without its client secret.
     Settings {
         /// The app's client ID or name.
         name: String,
-        /// The output format, such as env, compose or file. The available formats depend on the app's recipe.
+        /// The output format, such as env, compose or nginx. The formats depend on the app's recipe and protocol.
         #[arg(long = "as", value_name = "FORM")]
         way: Option<String>,
     },
@@ -45,17 +58,17 @@ pub(in crate::cli) enum AppCommand {
 pub(in crate::cli) struct Add {
     /// The app's name, from which its client ID is derived. The recipe with the same name is used, unless you pass
     /// recipe=NAME.
-    name: String,
+    pub(super) name: String,
     /// The app's URL, such as `https://grafana.example.org`, followed by fields as name=value.
     ///
     /// For example, admin=it gives members of the group `it` the recipe's admin role.
     #[arg(value_name = "ADDRESS|FIELD")]
     more: Vec<String>,
-    /// The output format, such as env, compose or file. The available formats depend on the app's recipe.
+    /// The output format, such as env, compose or nginx. The formats depend on the app's recipe and protocol.
     #[arg(long = "as", value_name = "FORM")]
-    way: Option<String>,
+    pub(super) way: Option<String>,
     #[command(flatten)]
-    wait: WaitArgs,
+    pub(super) wait: WaitArgs,
 }
 
 impl AppCommand {
@@ -89,6 +102,18 @@ impl Add {
         let named = named.last().map(|field| field["recipe=".len()..].to_owned());
         let name = named.clone().unwrap_or_else(|| slug(&self.name));
         let recipe = found(&name)?;
+        // An OpenID Connect recipe has precedence over another protocol's recipe of the same name.
+        let by_recipe = || {
+            protocols::find_recipe(None, &name)
+                .filter(|_| recipe.is_none() && !is_oauth(&rest, &addresses, named.is_some()))
+        };
+        if let Some(protocol) =
+            clients::selected_protocol(&rest).or_else(|| by_recipe().map(|(protocol, _)| protocol))
+        {
+            let arguments =
+                AddArguments { recipe: named, addresses, fields: clients::known_fields().new_one(&rest)? };
+            return protocol_apps::add((node, reach), &self, protocol, arguments).await;
+        }
         if recipe.is_none() && named.is_some() && name != WITHOUT {
             return Err(Failure::Usage(format!("recipe {name:?} not found: see `symbolon recipe list`")));
         }
@@ -168,8 +193,7 @@ impl Add {
         mut profile: Map<String, Value>,
         addresses: Vec<String>,
     ) -> Result<(), Failure> {
-        let has_path = |address: &&String| address.splitn(4, '/').nth(3).is_some_and(|path| !path.is_empty());
-        let ways: Vec<&String> = addresses.iter().filter(has_path).collect();
+        let ways: Vec<&String> = addresses.iter().filter(|address| has_path(address)).collect();
         if !profile.contains_key("redirect_uris") && !profile.contains_key("grant_types") {
             if ways.is_empty() {
                 return Err(self.unknown());
@@ -199,9 +223,24 @@ impl Add {
         Failure::Usage(format!(
             "no recipe found for {name}{meant}: pass the redirect URI from the app's documentation, as \
              in `symbolon app add {name} https://app.example/callback`, or \
-             grant_types=client_credentials for a service without users"
+             grant_types=client_credentials for a service without users; for an app without OpenID Connect, see \
+             `symbolon app add --help`"
         ))
     }
+}
+
+fn has_path(address: &str) -> bool {
+    address.splitn(4, '/').nth(3).is_some_and(|path| !path.is_empty())
+}
+
+/// Whether the arguments describe an OAuth client, although the app is named like a recipe of another protocol.
+fn is_oauth(fields: &[String], addresses: &[String], names_recipe: bool) -> bool {
+    let has_grants = |field: &String| {
+        let typed = clients::known_fields().new_one(std::slice::from_ref(field)).unwrap_or_default();
+        typed.contains_key("redirect_uris") || typed.contains_key("grant_types")
+    };
+    let is_redirect_uri = |address: &String| wanted::origin(address).is_ok_and(|address| has_path(&address));
+    !names_recipe && (fields.iter().any(has_grants) || addresses.iter().any(is_redirect_uri))
 }
 
 /// Refuses `--as` for an app without a recipe, whose own names for its settings are unknown.
@@ -213,7 +252,7 @@ fn check_no_format(id: &str, way: Option<&str>) -> Result<(), Failure> {
 }
 
 /// Registers a client under an id.
-async fn register(
+pub(super) async fn register(
     node: &RemoteNode,
     id: &str,
     mut profile: Map<String, Value>,
@@ -301,6 +340,16 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
             "symbolon: the client secret cannot be shown again, so {NO_SECRET} appears in its place; to \
              generate a new one, run `symbolon app secret {name}`"
         );
+    }
+    let protocol = client.protocol.as_deref().map_or(Some(AppProtocol::OpenId), AppProtocol::parse);
+    let unknown = || Failure::Failed(format!("this version of Symbolon does not support the protocol of {name}"));
+    let protocol = protocol.ok_or_else(unknown)?;
+    if protocol != AppProtocol::OpenId {
+        let app =
+            RegisteredApp { id: name, protocol, response: &reply.json, secret: has_secret.then_some(NO_SECRET) };
+        // Notes go to standard error, so that the output can be redirected to a configuration file.
+        app.print(node, reach, way.as_deref()).await?.iter().for_each(|note| eprintln!("* {note}"));
+        return Ok(());
     }
     let addresses = chosen.remove("address").unwrap_or_default();
     let addresses: Vec<String> = addresses.split_whitespace().map(str::to_owned).collect();
@@ -392,7 +441,7 @@ fn is_field(typed: &str) -> bool {
 
 /// Says who may use a new app for which nobody named groups. It keeps the rule of a deleted app that had its id.
 /// `admitted` has the groups of its recipe's default rule.
-fn for_whom(id: &str, groups: Option<BTreeSet<String>>, admitted: Option<&BTreeSet<String>>) -> String {
+pub(super) fn for_whom(id: &str, groups: Option<BTreeSet<String>>, admitted: Option<&BTreeSet<String>>) -> String {
     let is_default = groups.as_ref() == admitted;
     let groups = groups.map(Vec::from_iter);
     let who = match groups.as_deref() {

@@ -5,14 +5,17 @@ use serde_json::{Value, json};
 
 use symbolon_api::access::AccessVerdict;
 use symbolon_api::clients::{ClientResponse, ClientSecret};
-use symbolon_core::state::{AppRule, Client, schema_of};
+use symbolon_core::apps::is_foreign_field;
+use symbolon_core::state::{AppProtocol, AppRule, Client, schema_of};
 
 use super::fields::{self, FOR, Fields};
+use super::protocol_apps::import_metadata;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column};
 use super::{Applied, WaitArgs, all, change, change_or, holders, made};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
+use symbolon_server::recipes::protocols::{METADATA_FIELD, selected_by};
 use symbolon_server::recipes::wanted::RULE;
 
 /// The fields that can be set for a new client beside its profile.
@@ -110,7 +113,16 @@ pub(super) async fn id_of(node: &RemoteNode, typed: &str) -> Result<String, Fail
 
 /// The fields of a client.
 pub(in crate::cli) fn known_fields() -> Fields {
-    Fields::in_schema(&schema_of::<Client>(), &SECRETS).and(&schema_of::<AppRule>())
+    let description = "A file or https URL with the metadata of a SAML service provider";
+    let metadata = json!({ "properties": { METADATA_FIELD: { "type": "string", "description": description } } });
+    Fields::in_schema(&schema_of::<Client>(), &SECRETS).and(&schema_of::<AppRule>()).and(&metadata)
+}
+
+/// The protocol that one of these field arguments selects; `None` for OpenID Connect. Arguments that are not fields
+/// are skipped, because they may be parameters of a recipe.
+pub(super) fn selected_protocol(typed: &[String]) -> Option<AppProtocol> {
+    let fields = known_fields();
+    selected_by(&typed.chunks(1).filter_map(|one| fields.new_one(one).ok()).flatten().collect())
 }
 
 impl ClientCommand {
@@ -127,7 +139,8 @@ impl ClientCommand {
         if profile.insert("client_name".into(), json!(name)).is_some_and(|other| other != name) {
             return Err(Failure::Usage(format!("client_name=… differs from the name {name}: omit the field")));
         }
-        if profile.get("fapi2") != Some(&json!(true)) {
+        import_metadata(&mut profile).await?;
+        if profile.get("fapi2") != Some(&json!(true)) && selected_by(&profile).is_none() {
             profile.entry("id_token_claims").or_insert(json!(true));
         }
         let done = format!("registered client {name}");
@@ -183,6 +196,7 @@ impl RegisteredClientCommand {
         let columns = [
             column("id", "client_id"),
             column("name", "client_name"),
+            column("protocol", "protocol"),
             column("for", FOR),
             column("grants", "grant_types"),
             column("scope", "scope"),
@@ -225,6 +239,7 @@ impl RegisteredClientCommand {
                          app secret`";
                     return Err(Failure::Usage(right.into()));
                 }
+                import_metadata(&mut body).await?;
                 let done = format!("updated client {id}");
                 let answer = change(node, ("PATCH", &path(&id)), Some(&body.into()), &wait, &done).await?;
                 warn(&answer.decode()?);
@@ -262,13 +277,18 @@ pub(super) async fn why(node: &RemoteNode, user: &str, app: &str) -> Result<(), 
 }
 
 /// Spells out who may use a client as "all users" or "no users", since a missing list and an empty one would print
-/// alike.
+/// alike. Omits the fields of other protocols.
 fn in_words((client, mut json): (ClientResponse, Value)) -> Value {
     match client.groups.map(|groups| groups.len()) {
         None => json[FOR] = "all users".into(),
         Some(0) => json[FOR] = "no users".into(),
         Some(_) => {}
     }
+    let protocol = client.protocol.unwrap_or_else(|| AppProtocol::OpenId.name().to_owned());
+    if let Some((protocol, fields)) = AppProtocol::parse(&protocol).zip(json.as_object_mut()) {
+        fields.retain(|name, _| !is_foreign_field(protocol, name));
+    }
+    json["protocol"] = protocol.into();
     json
 }
 

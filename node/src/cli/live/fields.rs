@@ -13,11 +13,11 @@ pub(super) const HELP: &str = "Fields as name=value. Write a list as comma-separ
                                with name+=value or name-=value. `name=` clears a field";
 /// List fields whose values may contain spaces, so only commas separate the values.
 const OF_PHRASES: [&str; 4] = ["contacts", "token_groups", "groups", FOR];
-/// Fields whose text is only displayed, and so may contain any kind of space or invisible character.
+/// Fields whose text is only displayed or is a file name, and so may contain any kind of space or invisible character.
 #[rustfmt::skip]
-const PROSE: [&str; 12] = [
+const PROSE: [&str; 13] = [
     "address", "claims", "client_name", "contacts", "description", "family_name", "gender", "given_name",
-    "middle_name", "name", "nickname", "phone_number",
+    "middle_name", "name", "nickname", "phone_number", "saml_metadata",
 ];
 /// The field that lists who may use an app. An empty list means nobody, so it does not remove the field.
 pub(super) const FOR: &str = "for";

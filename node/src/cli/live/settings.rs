@@ -59,7 +59,7 @@ pub(super) fn print_filled(
 }
 
 /// The settings as JSON for programs, with each client by its suffix.
-fn as_json(values: &Values, start: Option<&str>, all: &[FilledSetting]) -> Value {
+pub(super) fn as_json(values: &Values, start: Option<&str>, all: &[FilledSetting]) -> Value {
     let mut clients = Map::new();
     for (name, id) in values {
         let Some(suffix) = name.strip_suffix("id").filter(|suffix| suffix.is_empty() || suffix.ends_with('.')) else {

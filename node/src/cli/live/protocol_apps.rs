@@ -1,0 +1,182 @@
+//! `symbolon app add` and `symbolon app settings` for forward auth, LDAP, SAML and MCP servers.
+
+use std::io::Read;
+
+use serde_json::{Map, Value, json};
+use symbolon_api::clients::{AppConnection, ClientSecret};
+use symbolon_core::state::text::is_on_this_machine;
+use symbolon_core::state::{AppProtocol, Client};
+use symbolon_server::config::{self, ProxySettings};
+use symbolon_server::net::fetch::Fetcher;
+use symbolon_server::recipes::Values;
+use symbolon_server::recipes::protocols::{self, AppRequest, Connection, METADATA_FIELD, NewApp, ProtocolSetup};
+use symbolon_server::recipes::wanted::slug;
+
+use super::apps::{Add, WITHOUT, for_whom, register};
+use super::fields::FOR;
+use super::reach::{Reach, RemoteNode, segment};
+use super::recipes::authority;
+use super::settings::{as_json, print_filled};
+use super::show;
+use crate::cli::Failure;
+
+/// The maximum size of a metadata file or download.
+const MAX_METADATA_BYTES: usize = 1 << 20;
+
+/// The arguments of `app add`, split by kind.
+pub(super) struct AddArguments {
+    /// The value of `recipe=`.
+    pub(super) recipe: Option<String>,
+    pub(super) addresses: Vec<String>,
+    pub(super) fields: Map<String, Value>,
+}
+
+/// Registers an app, and prints its settings.
+pub(super) async fn add(
+    (node, reach): (&RemoteNode, &Reach),
+    command: &Add,
+    protocol: AppProtocol,
+    arguments: AddArguments,
+) -> Result<(), Failure> {
+    let AddArguments { recipe: named, addresses, mut fields } = arguments;
+    let name = slug(&command.name);
+    let recipe = protocols::find_recipe(Some(protocol), named.as_deref().unwrap_or(&name)).map(|(_, recipe)| recipe);
+    if let Some(named) = named.filter(|named| recipe.is_none() && named != WITHOUT) {
+        let protocol = protocol.name();
+        return Err(Failure::Usage(format!("no {protocol} recipe is named {named:?}: see `symbolon recipe list`")));
+    }
+    if let Some(format) = &command.way {
+        protocols::format_named(setup(protocol)?, format).map_err(Failure::Usage)?;
+    }
+    let addresses = addresses.iter().map(|address| protocols::address(address)).collect::<Result<_, _>>();
+    let addresses = addresses.map_err(Failure::Usage)?;
+    import_metadata(&mut fields).await?;
+    let id = fields.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
+    let title = recipe.as_ref().filter(|recipe| recipe.name == name).map_or(&*command.name, |recipe| recipe.title);
+    let (id, names_rule) = (id.unwrap_or(name), fields.contains_key(FOR));
+    let app = NewApp { id: &id, recipe: recipe.map(|recipe| recipe.name), addresses, fields };
+    let profile = AppRequest { protocol, title, app }.profile().map_err(Failure::Usage)?;
+    let (client, applied) = register(node, &id, profile, &command.wait).await?;
+    let ClientSecret { client_secret, .. } = applied.reply.decode()?;
+    let secret = client_secret.as_deref().map(String::as_str);
+    let app = RegisteredApp { id: &id, protocol, response: &applied.reply.json, secret };
+    let mut notes = match app.print(node, reach, command.way.as_deref()).await {
+        Ok(notes) => notes,
+        Err(failure) => {
+            // The secret cannot be shown again.
+            match (node.json, secret) {
+                (true, _) => show::json(&applied.reply.json)?,
+                (false, Some(secret)) => show::line(&format!("client_secret  {secret}"))?,
+                (false, None) => {}
+            }
+            return Err(failure);
+        }
+    };
+    if !node.json {
+        notes.push(format!("To show these settings again: symbolon app settings {id}"));
+        let notes = notes.iter().map(|note| format!("* {note}"));
+        let notes: Vec<String> = notes.chain((!names_rule).then(|| for_whom(&id, client.groups, None))).collect();
+        show::line(&format!("\n{}", notes.join("\n")))?;
+    }
+    applied.replicated
+}
+
+/// An app as a node returned it.
+pub(super) struct RegisteredApp<'a> {
+    pub(super) id: &'a str,
+    pub(super) protocol: AppProtocol,
+    pub(super) response: &'a Value,
+    /// The app's secret, or a placeholder for it.
+    pub(super) secret: Option<&'a str>,
+}
+
+impl RegisteredApp<'_> {
+    /// Prints the app's settings. Returns the notes that go with them, unless they were part of JSON output.
+    pub(super) async fn print(
+        &self,
+        node: &RemoteNode,
+        reach: &Reach,
+        format: Option<&str>,
+    ) -> Result<Vec<String>, Failure> {
+        let (setup, client) = (setup(self.protocol)?, self.client()?);
+        let path = format!("/api/admin/clients/{}/connection", segment(self.id));
+        let mut cluster: AppConnection = node.get(&path).await?;
+        cluster.ca = cluster.ca.or_else(|| authority(reach).map(|(_, pem)| pem));
+        let connection = Connection::new((self.id, &client), &cluster, self.secret);
+        let format = match format {
+            Some(name) => protocols::format_named(setup, name).map_err(Failure::Usage)?,
+            None => connection.default_format(setup),
+        };
+        let settings = setup.settings(&connection, format).map_err(Failure::Failed)?;
+        let mut notes = setup.notes(&connection, format);
+        let formats: Vec<&str> = setup.formats().iter().map(|format| format.name).collect();
+        let mut values = Values::from([("id".to_owned(), self.id.to_owned())]);
+        values.extend(self.secret.map(|secret| ("secret".to_owned(), secret.to_owned())));
+        if node.json {
+            let mut output = as_json(&values, client.launch_url(self.id, connection.issuer).as_deref(), &settings);
+            output["address"] = json!(client.protocol_urls().next());
+            output["protocol"] = json!(self.protocol.name());
+            output["format"] = json!(format);
+            output["formats"] = json!(formats);
+            output["notes"] = json!(notes);
+            return show::json(&output).map(|()| Vec::new());
+        }
+        print_filled(node, &values, None, &settings)?;
+        if formats.len() > 1 {
+            notes.push(format!(
+                "These settings are in the format {format}. Use --as to choose: {}",
+                formats.join(", ")
+            ));
+        }
+        Ok(notes)
+    }
+
+    /// The app's profile, without the fields that only a newer version knows.
+    fn client(&self) -> Result<Client, Failure> {
+        let mut profile = self.response.as_object().cloned().unwrap_or_default();
+        let schema = symbolon_core::state::schema_of::<Client>();
+        profile.retain(|name, _| schema["properties"].get(name).is_some());
+        serde_json::from_value(profile.into())
+            .map_err(|error| Failure::Failed(format!("cannot read the registration of {}: {error}", self.id)))
+    }
+}
+
+fn setup(protocol: AppProtocol) -> Result<&'static dyn ProtocolSetup, Failure> {
+    protocols::setup(protocol).ok_or_else(|| Failure::Failed("this app uses OpenID Connect".to_owned()))
+}
+
+/// Replaces the field `saml_metadata`, a file or URL, with the fields that the document describes.
+pub(super) async fn import_metadata(fields: &mut Map<String, Value>) -> Result<(), Failure> {
+    let Some(source) = fields.remove(METADATA_FIELD) else { return Ok(()) };
+    let source = source.as_str().unwrap_or_default();
+    let document = match source.split_once("://") {
+        _ if source.is_empty() => Err("specify a file or an https URL".to_owned()),
+        Some(("https", _)) => download(source).await,
+        Some(("http", _)) if is_on_this_machine(source) => download(source).await,
+        // The document decides where assertions are sent, so it must not be open to tampering.
+        Some(_) => Err("the URL must use https; otherwise, download the file and pass its path".to_owned()),
+        None => read(source),
+    };
+    let imported = document.and_then(|document| protocols::add_metadata(fields, &document));
+    imported.map_err(|problem| Failure::Usage(format!("{METADATA_FIELD}={source}: {problem}")))
+}
+
+async fn download(url: &str) -> Result<String, String> {
+    let fetcher = Fetcher::new(None, true).map_err(|error| error.to_string())?;
+    let variables =
+        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let bytes =
+        fetcher.with_proxies(&ProxySettings::from_variables(variables)).download(url, MAX_METADATA_BYTES).await?;
+    config::decode_text(&bytes)
+}
+
+fn read(path: &str) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)
+        .and_then(|file| file.take(MAX_METADATA_BYTES as u64 + 1).read_to_end(&mut bytes))
+        .map_err(|error| error.to_string())?;
+    if bytes.len() > MAX_METADATA_BYTES {
+        return Err(format!("the file is larger than {} KiB", MAX_METADATA_BYTES >> 10));
+    }
+    config::decode_text(&bytes)
+}
