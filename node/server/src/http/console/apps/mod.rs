@@ -8,6 +8,9 @@ mod of_group;
 mod of_person;
 mod one;
 mod people;
+mod protocol_form;
+mod protocol_new;
+mod protocol_settings;
 mod secret;
 mod settings;
 mod start;
@@ -21,7 +24,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use symbolon_core::state::{Client, View};
+use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_core::time::Wall;
 
 pub(super) use self::access::set_denial;
@@ -50,6 +53,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/apps", get(list))
         .merge(new::routes())
+        .merge(protocol_new::routes())
         .merge(one::routes())
         .merge(settings::routes())
         .merge(logo::routes())
@@ -124,7 +128,7 @@ impl<T> SearchResults<T> {
 pub(super) fn is_found(id: &str, client: &Client, typed: &str) -> bool {
     let typed = typed.trim().to_lowercase();
     let begins = |text: &str| text.to_lowercase().starts_with(&typed);
-    let mut addresses = client.redirect_uris.iter().chain(&client.client_uri);
+    let mut addresses = client.redirect_uris.iter().chain(&client.client_uri).chain(client.protocol_urls());
     typed.is_empty()
         || begins(&client.name)
         || begins(id)
@@ -157,12 +161,22 @@ pub(super) enum AppKind {
     Public,
     Service,
     Device,
+    /// An app that does not use OAuth 2.0 or OpenID Connect.
+    Protocol(AppProtocol),
 }
 
 impl AppKind {
-    const ALL: [AppKind; 4] = [AppKind::Web, AppKind::Public, AppKind::Service, AppKind::Device];
+    const OAUTH: [AppKind; 4] = [AppKind::Web, AppKind::Public, AppKind::Service, AppKind::Device];
+
+    fn all() -> Vec<AppKind> {
+        let others = AppProtocol::ALL.into_iter().filter(|protocol| *protocol != AppProtocol::OpenId);
+        AppKind::OAUTH.into_iter().chain(others.map(AppKind::Protocol)).collect()
+    }
 
     fn of(client: &Client) -> AppKind {
+        if client.protocol() != AppProtocol::OpenId {
+            return AppKind::Protocol(client.protocol());
+        }
         let may = |grant: &str| client.grants.contains(grant);
         match (may("authorization_code"), may(DEVICE_CODE), client.is_confidential()) {
             (false, true, _) => AppKind::Device,
@@ -179,30 +193,39 @@ impl AppKind {
             AppKind::Public => "public",
             AppKind::Service => "service",
             AppKind::Device => "device",
+            AppKind::Protocol(protocol) => protocol.name(),
         }
     }
 
     fn parse(name: &str) -> Option<AppKind> {
-        AppKind::ALL.into_iter().find(|kind| kind.name() == name)
+        AppKind::all().into_iter().find(|kind| kind.name() == name)
     }
 
     fn label(self, text: &Texts) -> Words<'_> {
         let text = &text.app_kinds;
         match self {
-            AppKind::Web => text.web(),
+            AppKind::Web | AppKind::Protocol(AppProtocol::OpenId) => text.web(),
             AppKind::Public => text.public(),
             AppKind::Service => text.service(),
             AppKind::Device => text.device(),
+            AppKind::Protocol(AppProtocol::ForwardAuth) => text.forward_auth(),
+            AppKind::Protocol(AppProtocol::Ldap) => text.ldap(),
+            AppKind::Protocol(AppProtocol::Saml) => text.saml(),
+            AppKind::Protocol(AppProtocol::Mcp) => text.mcp(),
         }
     }
 
     fn help(self, text: &Texts) -> Words<'_> {
         let text = &text.app_kinds;
         match self {
-            AppKind::Web => text.web_help(),
+            AppKind::Web | AppKind::Protocol(AppProtocol::OpenId) => text.web_help(),
             AppKind::Public => text.public_help(),
             AppKind::Service => text.service_help(),
             AppKind::Device => text.device_help(),
+            AppKind::Protocol(AppProtocol::ForwardAuth) => text.forward_auth_help(),
+            AppKind::Protocol(AppProtocol::Ldap) => text.ldap_help(),
+            AppKind::Protocol(AppProtocol::Saml) => text.saml_help(),
+            AppKind::Protocol(AppProtocol::Mcp) => text.mcp_help(),
         }
     }
 }
@@ -262,8 +285,8 @@ impl AppRow<'_> {
 }
 
 impl AppsPage<'_> {
-    fn is_chosen(&self, kind: &AppKind) -> bool {
-        self.kind == Some(*kind)
+    fn is_chosen(&self, name: &str) -> bool {
+        self.kind.is_some_and(|kind| kind.name() == name)
     }
 }
 
@@ -289,7 +312,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let mut uses = uses.unwrap_or_default().into_iter();
     let apps = apps.map(|(id, client)| {
         let (people, latest) = uses.next().unwrap_or_default();
-        let start = start_of(client, &view.config.issuer);
+        let start = client.protocol_urls().next().cloned().or_else(|| start_of(id, client, &view.config.issuer));
         let place = start.map_or_else(|| id.to_string(), |start| place(&start).to_owned());
         let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
         let icon = AppIcon::new(app_logos::url(&view, id, None), &client.name);

@@ -12,6 +12,7 @@ use symbolon_core::state::{Client, Group};
 use zeroize::Zeroizing;
 
 use super::access::{AccessSummary, names};
+use super::protocol_new::ProtocolChoice;
 use super::settings::{Occasion, SettingsSource, common_values, saved, show};
 use super::tested::Verification;
 use super::{AppIcon, AppKind, Console, Frame, Here};
@@ -40,6 +41,8 @@ struct ChoicePage<'a> {
     frame: Frame,
     typed: &'a str,
     recipes: Vec<(&'a str, Recipe)>,
+    /// The matching recipes of other protocols.
+    others: Vec<ProtocolChoice>,
 }
 
 impl ChoicePage<'_> {
@@ -109,6 +112,11 @@ impl Problems {
         self.0.is_empty()
     }
 
+    /// Translates the messages that are still in English.
+    pub(super) fn translated(self, text: &Texts) -> Problems {
+        Problems(self.0.into_iter().map(|(field, problem)| (field, text.say(&problem).into_owned())).collect())
+    }
+
     fn add(&mut self, field: impl Into<String>, problem: impl ToString) {
         self.0.insert(field.into(), problem.to_string());
     }
@@ -126,12 +134,12 @@ impl Problems {
 
 impl NewAppForm<'_> {
     /// Whether the form holds unsaved input from before the administrator signed in again.
-    fn is_unsaved(&self) -> bool {
+    pub(super) fn is_unsaved(&self) -> bool {
         self.problems.is_empty() && !self.form.is_empty()
     }
 
     /// The submitted value of a field, or its initial value if none was submitted.
-    fn value<'a>(&'a self, field: &str, first: &'a str) -> &'a str {
+    pub(super) fn value<'a>(&'a self, field: &str, first: &'a str) -> &'a str {
         self.form.get(field).unwrap_or(first)
     }
 }
@@ -143,7 +151,12 @@ async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
     let typed = parameter(&query, "q").unwrap_or_default();
     let Some(chosen) = parameter(&query, "recipe") else {
         let frame = console.frame(Here::Apps, &query);
-        return render(&ChoicePage { frame, typed: &typed, recipes: matching(&console.app.text, &typed) });
+        let text = &console.app.text;
+        let mut others = ProtocolChoice::recipes();
+        others.retain(|choice| {
+            is_match(&typed, choice.title(), [&choice.about(text), &choice.kind().label(text).plain()])
+        });
+        return render(&ChoicePage { frame, typed: &typed, recipes: matching(text, &typed), others });
     };
     if let Err(sign_in) = console.must_be_fresh() {
         return sign_in;
@@ -156,18 +169,18 @@ async fn choose(console: Console, RawQuery(query): RawQuery) -> Response {
 
 /// The recipes with a word in their title, name or purpose that starts with `typed`, sorted by title.
 fn matching(text: &Texts, typed: &str) -> Vec<(&'static str, Recipe)> {
-    let typed = typed.trim().to_lowercase();
-    let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
-    let is_meant = |name: &str, recipe: &Recipe| {
-        recipe.title.to_lowercase().starts_with(&typed)
-            || begins(name)
-            || begins(&recipe.title)
-            || begins(&recipe.about)
-    };
+    let is_meant = |name: &str, recipe: &Recipe| is_match(typed, &recipe.title, [name, &recipe.about]);
     let all = all_known().iter().map(|(name, recipe)| (*name, recipe.in_words_of(text)));
     let mut found: Vec<_> = all.filter(|(name, recipe)| is_meant(name, recipe)).collect();
     found.sort_by_cached_key(|(_, recipe)| recipe.title.to_lowercase());
     found
+}
+
+/// Whether the title, or a word in it or in the other texts, starts with `typed`.
+fn is_match(typed: &str, title: &str, others: [&str; 2]) -> bool {
+    let typed = typed.trim().to_lowercase();
+    let begins = |text: &str| text.to_lowercase().split(' ').any(|word| word.starts_with(&typed));
+    title.to_lowercase().starts_with(&typed) || begins(title) || others.into_iter().any(begins)
 }
 
 fn form(console: &Console, chosen: &str, typed: NewAppForm<'_>) -> Response {
@@ -199,7 +212,7 @@ fn asked<'a>(text: &'a Texts, recipe: &'a Recipe) -> Vec<Asked<'a>> {
     questions.chain(roles).collect()
 }
 
-fn answer(page: &impl Template, is_wrong: bool) -> Response {
+pub(super) fn answer(page: &impl Template, is_wrong: bool) -> Response {
     if is_wrong { again(page) } else { render(page) }
 }
 
@@ -253,7 +266,7 @@ async fn by_recipe(
 
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
 /// stays in force.
-fn rule(form: &FormFields) -> Map<String, Value> {
+pub(super) fn rule(form: &FormFields) -> Map<String, Value> {
     let groups = names(form.get("for").unwrap_or_default());
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
 }
@@ -267,7 +280,11 @@ fn default_rule(console: &Console, recipe: &Recipe, id: &str, chosen: &Values) -
 }
 
 /// Creates the groups with access to the app that do not exist yet. Returns the last receipt.
-async fn make_groups(console: &Console, form: &FormFields, wait: &Wait) -> Result<Option<Receipt>, Problems> {
+pub(super) async fn make_groups(
+    console: &Console,
+    form: &FormFields,
+    wait: &Wait,
+) -> Result<Option<Receipt>, Problems> {
     let mut last = None;
     for group in names(form.get("for").unwrap_or_default()) {
         if console.view().get::<Group>(group).is_none() {
@@ -288,7 +305,11 @@ async fn make_group(console: &Console, group: &str, fields: Value, wait: &Wait) 
 /// Registers an app without a recipe, with the usual settings for its kind.
 async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Problems> {
     let text = &console.app.text.new_app;
-    let kind = form.get("kind").and_then(AppKind::parse).unwrap_or(AppKind::Web);
+    let kind = form
+        .get("kind")
+        .and_then(AppKind::parse)
+        .filter(|kind| AppKind::OAUTH.contains(kind))
+        .unwrap_or(AppKind::Web);
     let mut problems = Problems::default();
     let name = form.get("name").unwrap_or_default();
     if slug(name).is_empty() {
@@ -312,7 +333,7 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
     match kind {
         AppKind::Service => drop(profile.insert("grant_types".into(), json!(["client_credentials"]))),
         AppKind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
-        AppKind::Web | AppKind::Public => {}
+        AppKind::Web | AppKind::Public | AppKind::Protocol(_) => {}
     }
     profile.extend(rule(form));
     let (id, wait) = (slug(name), Wait::chosen(form.get("wait")));
@@ -327,7 +348,13 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
 }
 
 /// The page with the settings of an app that was just registered.
-fn connected(console: &Console, id: &str, form: &FormFields, values: Values, receipt: &Receipt) -> Response {
+pub(super) fn connected(
+    console: &Console,
+    id: &str,
+    form: &FormFields,
+    values: Values,
+    receipt: &Receipt,
+) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
     let has_inherited_rule =
@@ -365,7 +392,7 @@ fn choices(console: &Console, recipe: &Recipe, form: &FormFields) -> Result<Valu
     if problems.is_empty() { Ok(chosen) } else { Err(problems) }
 }
 
-fn must_be_free(console: &Console, ids: &[String]) -> Result<(), Problems> {
+pub(super) fn must_be_free(console: &Console, ids: &[String]) -> Result<(), Problems> {
     let view = console.view();
     let Some(taken) = ids.iter().find(|id| view.get::<Client>(id).is_some()) else { return Ok(()) };
     let mut problems = Problems::default();
@@ -373,13 +400,24 @@ fn must_be_free(console: &Console, ids: &[String]) -> Result<(), Problems> {
     Err(problems)
 }
 
-/// Registers a client in the same way as `POST /api/admin/clients`.
+/// Registers an OAuth client, and assigns an error to its form field.
 async fn register(
+    console: &Console,
+    id: &str,
+    profile: Map<String, Value>,
+    wait: &Wait,
+) -> Result<(Option<Zeroizing<String>>, Receipt), Problems> {
+    let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
+    create(console, id, profile, wait).await.map_err(|message| Problems::of_error(&message, &fields))
+}
+
+/// Registers a client in the same way as `POST /api/admin/clients`.
+pub(super) async fn create(
     console: &Console,
     id: &str,
     mut profile: Map<String, Value>,
     wait: &Wait,
-) -> Result<(Option<Zeroizing<String>>, Receipt), Problems> {
+) -> Result<(Option<Zeroizing<String>>, Receipt), String> {
     profile.insert("client_id".into(), json!(id));
     let mut profile = Value::Object(profile);
     let question = Given::take(&mut profile).and_then(|given| Ok(CreateGiven(new_client(&profile)?, given)));
@@ -387,7 +425,6 @@ async fn register(
         Ok(question) => console.change(question, wait).await,
         Err(error) => Err(error),
     };
-    let fields = [("client_name", "name"), ("client_id", "name"), ("redirect_uris", "redirect_uris"), ("for", "for")];
-    let (Created { secret, .. }, receipt) = made.map_err(|error| Problems::of_error(&error.message, &fields))?;
+    let (Created { secret, .. }, receipt) = made.map_err(|error| error.message)?;
     Ok((secret, receipt))
 }

@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use askama::Template;
+use axum::body::Bytes;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::EditClient;
-use symbolon_core::state::{Client, Scope, View};
+use symbolon_core::state::{AppProtocol, Client, Scope, View};
 
 use super::new::Problems;
 use super::people::{self, Using};
+use super::protocol_form::ProtocolForm;
 use super::settings::none;
 use super::start::{segment, start_of};
 use super::{AppIcon, AppKind, Console, Frame, Here, access, proof};
@@ -60,6 +62,8 @@ struct AppPage<'a> {
     issuer: &'a str,
     default_minutes: String,
     said: AppForm,
+    /// The fields of an app that does not use OAuth 2.0 or OpenID Connect.
+    protocol_form: Option<ProtocolForm>,
     /// A short description of who may use the app.
     access: Words<'a>,
     /// Whether the app is disabled, and which groups had access before.
@@ -92,9 +96,21 @@ struct AppForm {
 }
 
 impl AppPage<'_> {
-    /// Whether people sign in at the app at all.
+    /// Whether the page lists the app's signed-in users. Other protocols may not record them.
     fn is_for_people(&self) -> bool {
-        self.kind != AppKind::Service
+        match self.kind {
+            AppKind::Service => false,
+            AppKind::Protocol(_) => self.using.as_ref().is_some_and(|using| using.count > 0),
+            AppKind::Web | AppKind::Public | AppKind::Device => true,
+        }
+    }
+
+    fn is_oauth(&self) -> bool {
+        self.client.protocol() == AppProtocol::OpenId
+    }
+
+    fn is_saml(&self) -> bool {
+        self.client.protocol() == AppProtocol::Saml
     }
 
     /// Whether the app may get refresh tokens for people who sign in.
@@ -239,12 +255,14 @@ fn page<'a>(
         has_uploaded_logo: view.app_logo(id).is_some(),
         kind: AppKind::of(client),
         has_ways_back: client.grants.contains("authorization_code"),
-        start: start_of(client, &view.config.issuer),
+        start: start_of(id, client, &view.config.issuer),
         issuer: &view.config.issuer,
         default_minutes: minutes(u32::try_from(view.config.tokens.access_ttl.as_secs()).unwrap_or(u32::MAX)),
         access: access.in_words(&console.app.text),
         scopes: scopes(view, &said),
         said,
+        protocol_form: (client.protocol() != AppProtocol::OpenId)
+            .then(|| ProtocolForm::for_edit(&console.app.text, client)),
         problems: Problems::default(),
     }
 }
@@ -277,9 +295,12 @@ fn scopes(view: &View, said: &AppForm) -> Vec<ShownScope> {
 }
 
 async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
-    let form = read::form(request.into_body()).await?;
+    let (form, file) = read::upload(request).await?;
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+    if client.protocol() != AppProtocol::OpenId {
+        return Ok(edit_protocol_fields(&console, &view, (&id, client), &form, file.as_ref()).await);
+    }
     let said = AppForm::typed(&form, client);
     let changed = match said.changes(&AppForm::of(client)) {
         Ok(profile) => {
@@ -297,4 +318,29 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
             again(&AppPage { said, scopes, problems, ..page })
         }
     })
+}
+
+/// Saves the form of a forward auth, LDAP, SAML or MCP app.
+async fn edit_protocol_fields(
+    console: &Console,
+    view: &View,
+    (id, client): (&str, &Client),
+    form: &FormFields,
+    file: Option<&Bytes>,
+) -> Response {
+    let (mut fields, segment) = (ProtocolForm::for_edit(&console.app.text, client), segment(id));
+    let name = form.get("name").unwrap_or_default().trim().to_owned();
+    let problems = match fields.submit(form, file) {
+        Ok(mut profile) => {
+            profile.extend((name != client.name).then(|| ("client_name".to_owned(), json!(name))));
+            let question = EditClient { id: id.to_owned(), profile: profile.into() };
+            match console.change(question, &Wait::chosen(form.get("wait"))).await {
+                Ok((_, receipt)) => return console.done(&format!("/ui/apps/{segment}"), "saved", &receipt),
+                Err(error) => fields.problems(&error.message),
+            }
+        }
+        Err(problems) => problems.translated(&console.app.text),
+    };
+    let said = AppForm { name, ..AppForm::of(client) };
+    again(&AppPage { said, protocol_form: Some(fields), problems, ..page(console, view, (id, client), &segment, "") })
 }

@@ -43,6 +43,7 @@ fn has_none(console: &Console, (id, client): (&str, &Client), status: StatusCode
     let (site, text) = (console.app.site(), &console.app.text.app_secret);
     let app = site.at(&format!("/ui/apps/{}", segment(id)));
     let why = match client.auth_method.name() {
+        _ if !client.protocol().has_secret() => text.none_protocol(app),
         "none" => text.none_public(app),
         "private_key_jwt" => text.none_key(app),
         _ => text.none_certificate(app),

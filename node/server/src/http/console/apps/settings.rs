@@ -7,18 +7,20 @@ use hyper::StatusCode;
 use serde_json::{Value, json};
 use symbolon_core::ask::Receipt;
 use symbolon_core::oauth;
-use symbolon_core::state::{Client, DenialReason, View};
+use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 use symbolon_core::time::Wall;
 
 use super::of_group::closed_roles;
+use super::protocol_settings::{FormatLink, ProtocolSettings};
 use super::start::{is_loopback, segment, start_of};
 use super::tested::Verification;
 use super::{Console, Frame, Here, access};
 use crate::http::App;
-use crate::http::console::address;
+use crate::http::apps::private_ca;
 use crate::http::console::held::lacking;
 use crate::http::console::line::url_safe;
 use crate::http::console::people::why;
+use crate::http::console::{address, parameter};
 use crate::http::login::people::{render, tell};
 use crate::http::middleware::read::Named;
 use crate::http::middleware::routing::{Routes, get};
@@ -49,6 +51,8 @@ struct SettingsPage<'a> {
     app: &'a str,
     name: &'a str,
     occasion: Occasion,
+    protocol: AppProtocol,
+    formats: Vec<FormatLink>,
     /// How the app's recipe was verified, if it has one.
     verification: Option<Verification>,
     /// The page that replaces the app's secret, if the app has one.
@@ -70,13 +74,18 @@ struct SettingsPage<'a> {
 }
 
 /// One way to configure an app, such as a file or environment variables.
-struct SetupMethod {
-    name: String,
-    settings: Vec<SettingRow>,
+pub(super) struct SetupMethod {
+    pub(super) name: String,
+    /// The label of a protocol's format.
+    pub(super) title: Option<String>,
+    pub(super) settings: Vec<SettingRow>,
+    /// Why the settings are not available in this format.
+    pub(super) problem: Option<Words<'static>>,
+    pub(super) notes: Vec<Words<'static>>,
 }
 
 /// One setting with its place on the page.
-struct SettingRow {
+pub(super) struct SettingRow {
     id: String,
     place: Words<'static>,
     filled: FilledSetting,
@@ -86,6 +95,9 @@ impl SettingsPage<'_> {
     /// The words that introduce an alternative way to configure the app.
     fn or_as(&self, way: &SetupMethod) -> Words<'_> {
         let text = &self.frame.text.app_settings;
+        if let Some(title) = &way.title {
+            return text.or_as_format(title);
+        }
         match &*way.name {
             "env" => text.or_as_variables(),
             "compose" => text.or_as_compose(),
@@ -96,14 +108,14 @@ impl SettingsPage<'_> {
 }
 
 impl SetupMethod {
-    fn new(number: usize, name: &str, settings: Vec<FilledSetting>) -> SetupMethod {
+    pub(super) fn new(number: usize, name: &str, settings: Vec<FilledSetting>) -> SetupMethod {
         let numbered = settings.into_iter().enumerate();
         let setting = |(at, filled): (usize, FilledSetting)| {
             let (id, place) = (format!("setting-{number}-{at}"), Words::with_code(&filled.place));
             SettingRow { id, place, filled }
         };
         let settings = numbered.map(setting).collect();
-        SetupMethod { name: name.to_owned(), settings }
+        SetupMethod { name: name.to_owned(), title: None, settings, problem: None, notes: Vec::new() }
     }
 }
 
@@ -178,20 +190,25 @@ pub(super) fn saved(view: &View, receipt: &Receipt) -> String {
     format!("done=saved&lacks={}", lacking(view, receipt))
 }
 
-pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, query: &str) -> Response {
-    let SettingsSource { id, client, mut values, occasion, mut notes, has_inherited_rule } = shown;
+/// The ways to configure an OAuth client.
+fn oauth_ways(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> {
+    let SettingsSource { client, values, occasion, .. } = source;
+    let draw = (*occasion == Occasion::Connected).then_some(random as fn() -> String);
+    let filling = Filling { values: values.clone(), way: None, draw, has_private_ca: values.contains_key("ca") };
+    let ways = recipe_of(client).and_then(|recipe| ways(&recipe.in_words_of(text), &filling).ok());
+    ways.unwrap_or_else(|| vec![SetupMethod::new(0, "", vec![as_registered(text, values, client)])])
+}
+
+pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>, query: &str) -> Response {
     let app = &console.app;
-    let authority =
-        app.ca_files.as_ref().filter(|_| app.callers.proxies.is_empty()).and_then(|one| one.of_authority());
-    let authority =
-        authority.filter(|_| !crate::http::ops::acme(app).is_some_and(|acme| acme.settings.has_acme_issuer()));
-    let authority = authority.and_then(|path| values::authority_in(&path));
-    let has_private_ca = authority.is_some();
-    values.extend(authority.map(|text| ("ca".to_owned(), text)));
-    let draw = (occasion == Occasion::Connected).then_some(random as fn() -> String);
-    let filling = Filling { values: values.clone(), way: None, draw, has_private_ca };
-    let ways = recipe_of(client).and_then(|recipe| ways(&recipe.in_words_of(&app.text), &filling).ok());
-    let ways = ways.unwrap_or_else(|| vec![SetupMethod::new(0, "", vec![as_registered(&app.text, &values, client)])]);
+    shown.values.extend(private_ca(app, shown.client.protocol()).map(|text| ("ca".to_owned(), text)));
+    let (mut ways, formats) =
+        match ProtocolSettings::of(console, view, &shown, &parameter(query, "as").unwrap_or_default()) {
+            Some(ProtocolSettings { methods, links }) => (methods, links),
+            None => (oauth_ways(&app.text, &shown), Vec::new()),
+        };
+    let SettingsSource { id, client, values, occasion, mut notes, has_inherited_rule } = shown;
+    notes.extend(std::mem::take(&mut ways[0].notes));
     notes.extend(notes_of(&app.text, (id, client), &values, &view.config.issuer));
     notes.extend(lacks(console, client));
     notes
@@ -223,6 +240,8 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
         app: &segment(id),
         name: &client.name,
         occasion,
+        protocol: client.protocol(),
+        formats,
         verification: recipe_of(client).map(|recipe| Verification::of(&app.text, recipe)),
         secret_page,
         beside,
@@ -232,7 +251,7 @@ pub(super) fn show(console: &Console, view: &View, shown: SettingsSource<'_>, qu
         notes,
         access: access::AccessSummary::of(view, id).in_words(&app.text),
         has_inherited_rule,
-        start: start_of(client, &view.config.issuer),
+        start: start_of(id, client, &view.config.issuer),
         since: app.now(),
     };
     render(&page)
@@ -253,7 +272,8 @@ fn notes_of<'a>(text: &'a Texts, (id, client): (&str, &Client), values: &Values,
     } else if client.recipe.as_ref().is_some_and(|chosen| chosen.contains_key("recipe")) {
         notes.push(text.own_recipe(format!("symbolon app settings {id}")));
     }
-    if values.contains_key("ca") {
+    // A SAML app is reached only through the browser.
+    if values.contains_key("ca") && client.protocol() != AppProtocol::Saml {
         notes.push(text.private_authority(format!("{issuer}{}", authority::PATH)));
     }
     notes

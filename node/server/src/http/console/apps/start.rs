@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use symbolon_core::state::Client;
+use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::uri;
 
 use crate::net::dial::Target;
@@ -10,7 +10,10 @@ use crate::net::urls;
 use crate::recipes::known;
 
 /// The page of an app where a sign-in begins, or else its home page. `None` if a browser cannot open the app.
-pub(in crate::http::console) fn start_of(client: &Client, issuer: &str) -> Option<String> {
+pub(in crate::http::console) fn start_of(id: &str, client: &Client, issuer: &str) -> Option<String> {
+    if client.protocol() != AppProtocol::OpenId {
+        return client.launch_url(id, issuer);
+    }
     if let Some(begin) = client.initiate_login_uri.as_deref().filter(|begin| is_page(begin)) {
         // The app needs the issuer to start the sign-in (OpenID Connect Core, section 4).
         let issuer = serde_urlencoded::to_string([("iss", issuer)]).ok()?;

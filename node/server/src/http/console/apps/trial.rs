@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::EditClient;
 use symbolon_core::ask::Question;
 use symbolon_core::oauth::{Authorize, AuthorizeDevice, CheckLogoutRedirect, IssueToken, PushRequest};
-use symbolon_core::state::Client;
+use symbolon_core::state::{AppProtocol, Client};
 use symbolon_core::time::Wall;
 
 use super::one;
@@ -79,6 +79,9 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
     let query = query.unwrap_or_default();
     let view = console.view();
     let Some(client) = view.get::<Client>(&id) else { return none(&console) };
+    if client.protocol() != AppProtocol::OpenId {
+        return go(&console.app.site().at(&format!("/ui/apps/{}", segment(&id))));
+    }
     let asked = parameter(&query, "since").and_then(|since| since.parse().ok()).map(Wall);
     let since = asked.unwrap_or(Wall(console.app.now().0.saturating_sub(HOUR_MS)));
     let mut lines = lines(&console, Some(&id), since).await;
@@ -107,7 +110,7 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
         app: &segment(&id),
         name: &client.name,
         issuer: &view.config.issuer,
-        start: start_of(client, &view.config.issuer),
+        start: start_of(&id, client, &view.config.issuer),
         since,
         since_when: frame.time(since),
         worked: worked.map(|at| frame.time(at)),

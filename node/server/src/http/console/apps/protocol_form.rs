@@ -1,0 +1,212 @@
+//! The form fields of forward auth, LDAP, SAML and MCP apps, for adding and for editing them.
+
+use askama::Template;
+use axum::body::Bytes;
+use serde_json::{Map, Value, json};
+use symbolon_core::apps::{has_field, protocol_fields};
+use symbolon_core::state::{AppProtocol, Client, schema_of};
+
+use super::access::names;
+use super::new::Problems;
+use crate::config::decode_text;
+use crate::http::middleware::read::FormFields;
+use crate::i18n::{Texts, Words};
+use crate::recipes::protocols::{self, METADATA_FIELD};
+
+/// The fields that select a protocol, or that the core keeps in step with another field.
+const HIDDEN: [&str; 3] = ["protect", "ldap", "saml_acs_indexes"];
+/// The text of a list that is set but empty. A blank field means that the list is not set.
+const EMPTY_LIST: &str = "[]";
+
+/// The kind of control that edits a profile field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Control {
+    Text,
+    Number,
+    /// A list with one item per line.
+    Lines,
+    Checkbox,
+    /// An object, as JSON.
+    Json,
+}
+
+/// A form field, which has the name of its profile field.
+struct Input {
+    name: &'static str,
+    label: Words<'static>,
+    help: Words<'static>,
+    control: Control,
+    /// The field's text. For a checkbox, it is empty unless the box is checked.
+    value: String,
+}
+
+/// The fields of one protocol.
+#[derive(Template)]
+#[template(path = "console/app-protocol-fields.html")]
+struct InputsPart<'a> {
+    text: &'a Texts,
+    inputs: &'a [Input],
+    metadata: Option<&'a str>,
+    problems: &'a Problems,
+}
+
+/// A form with some of the fields of an app.
+pub(super) struct ProtocolForm {
+    inputs: Vec<Input>,
+    /// The pasted metadata of a SAML app; `None` for other protocols.
+    metadata: Option<String>,
+}
+
+impl ProtocolForm {
+    /// The fields that a new app needs.
+    pub(super) fn for_new(text: &Texts, protocol: AppProtocol) -> ProtocolForm {
+        let fields: &[&str] = match protocol {
+            AppProtocol::OpenId | AppProtocol::Ldap => &[],
+            AppProtocol::ForwardAuth => &["origins", "upstream_url"],
+            AppProtocol::Saml => &["saml_entity_id", "saml_acs_urls"],
+            AppProtocol::Mcp => &["mcp_resource", "scope"],
+        };
+        ProtocolForm::with(text, protocol, fields, &Value::Null)
+    }
+
+    /// The fields of a registered app, with their current values.
+    pub(super) fn for_edit(text: &Texts, client: &Client) -> ProtocolForm {
+        let protocol = client.protocol();
+        let own = protocol_fields(protocol).iter().copied().filter(|field| !HIDDEN.contains(field));
+        let home = (protocol == AppProtocol::ForwardAuth).then_some("client_uri");
+        let identity = ["token_groups", "current_names"].into_iter();
+        let identity =
+            identity.filter(|field| has_field(protocol, field) && !protocol_fields(protocol).contains(field));
+        ProtocolForm::with(text, protocol, &Vec::from_iter(own.chain(home).chain(identity)), &json!(client))
+    }
+
+    fn with(text: &Texts, protocol: AppProtocol, fields: &[&'static str], profile: &Value) -> ProtocolForm {
+        let schema = schema_of::<Client>();
+        let input = |name: &&'static str| {
+            let property = &schema["properties"][name];
+            let (label, help) = wording(text, name, property);
+            let (label, help) = (label.into_owned(), help.into_owned());
+            Input { name, label, help, control: Control::of(property), value: shown(&profile[name]) }
+        };
+        let metadata = (protocol == AppProtocol::Saml).then(String::new);
+        ProtocolForm {
+            inputs: fields.iter().filter(|field| has_field(protocol, field)).map(input).collect(),
+            metadata,
+        }
+    }
+
+    /// Takes the submitted values. Returns the profile fields that differ from the former ones, with `null` for those
+    /// that were cleared. Metadata, uploaded or pasted, provides the fields that were not changed by hand.
+    pub(super) fn submit(&mut self, form: &FormFields, file: Option<&Bytes>) -> Result<Map<String, Value>, Problems> {
+        let (mut changed, mut problem) = (Map::new(), None);
+        for input in &mut self.inputs {
+            let typed = input.control.normalized(form.get(input.name).unwrap_or_default());
+            if typed != input.value {
+                input.value = typed;
+                match input.parsed() {
+                    Ok(value) => drop(changed.insert(input.name.to_owned(), value)),
+                    Err(message) => problem = Some(Problems::one(input.name, message)),
+                }
+            }
+        }
+        if let Some(pasted) = &mut self.metadata {
+            form.get(METADATA_FIELD).unwrap_or_default().trim().clone_into(pasted);
+            let document = file.map_or_else(|| Ok(pasted.clone()), |file| decode_text(file));
+            let imported = document.and_then(|document| match document.is_empty() {
+                true => Ok(()),
+                false => protocols::add_metadata(&mut changed, &document),
+            });
+            problem = imported.err().map(|message| Problems::one(METADATA_FIELD, message)).or(problem);
+        }
+        problem.map_or(Ok(changed), Err)
+    }
+
+    /// The names of the fields, except for the metadata.
+    pub(super) fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.inputs.iter().map(|input| input.name)
+    }
+
+    /// Assigns an error to the field that its message names.
+    pub(super) fn problems(&self, message: &str) -> Problems {
+        let own = self.names().map(|name| (name, name));
+        let common = [("client_name", "name"), ("client_id", "name")];
+        Problems::of_error(message, &Vec::from_iter(own.chain(common)))
+    }
+
+    /// The fields as HTML.
+    pub(super) fn part<'a>(&'a self, text: &'a Texts, problems: &'a Problems) -> impl std::fmt::Display + 'a {
+        InputsPart { text, inputs: &self.inputs, metadata: self.metadata.as_deref(), problems }
+    }
+}
+
+impl Control {
+    fn of(property: &Value) -> Control {
+        let kind = property["type"].as_array().and_then(|kinds| kinds.iter().find(|kind| **kind != "null"));
+        match kind.unwrap_or(&property["type"]).as_str() {
+            Some("array") => Control::Lines,
+            Some("boolean") => Control::Checkbox,
+            Some("integer") => Control::Number,
+            Some("object") => Control::Json,
+            _ => Control::Text,
+        }
+    }
+
+    /// Submitted text in the form that [`shown`] produces.
+    fn normalized(self, typed: &str) -> String {
+        match self {
+            Control::Lines => names(typed).join("\n"),
+            Control::Checkbox => shown(&json!(!typed.is_empty())),
+            Control::Text | Control::Number | Control::Json => typed.trim().to_owned(),
+        }
+    }
+}
+
+impl Input {
+    fn parsed(&self) -> Result<Value, String> {
+        let text = self.value.as_str();
+        match self.control {
+            _ if text.is_empty() => Ok(Value::Null),
+            Control::Checkbox => Ok(json!(true)),
+            Control::Lines if text == EMPTY_LIST => Ok(json!([])),
+            Control::Lines if self.name == "origins" => text.split_whitespace().map(protocols::address).collect(),
+            Control::Lines => Ok(json!(names(text))),
+            Control::Text => Ok(json!(text)),
+            // The core rejects any other text, and names the expected type.
+            Control::Number | Control::Json => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
+        }
+    }
+}
+
+/// A profile value as the text of its control.
+fn shown(value: &Value) -> String {
+    match value {
+        Value::Null | Value::Bool(false) => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) if items.is_empty() => EMPTY_LIST.to_owned(),
+        Value::Array(items) => Vec::from_iter(items.iter().map(shown)).join("\n"),
+        other => other.to_string(),
+    }
+}
+
+/// The label and the help text of a field. A field without its own texts gets the API's name and description.
+fn wording<'a>(texts: &'a Texts, field: &str, property: &Value) -> (Words<'a>, Words<'a>) {
+    let text = &texts.app_fields;
+    match field {
+        "origins" => (text.origins(), text.origins_help()),
+        "client_uri" => (text.home(), text.home_help()),
+        "saml_entity_id" => (text.entity_id(), text.entity_id_help()),
+        "saml_acs_urls" => (text.acs_urls(), text.acs_urls_help()),
+        "mcp_resource" => (text.resource(), text.resource_help()),
+        "scope" => (text.scopes(), text.scopes_help()),
+        "token_groups" => (text.groups(), text.groups_help()),
+        "current_names" => (texts.rename.current_names(), texts.rename.current_names_help()),
+        "access_token_ttl_s" => (texts.one_app.life(), text.lifetime_help()),
+        "upstream_url" => (text.upstream(), text.upstream_help()),
+        "public_paths" => (text.public_paths(), text.public_paths_help()),
+        "saml_name_id" => (text.name_id(), text.name_id_help()),
+        "saml_attributes" => (text.attributes(), text.attributes_help()),
+        "mcp_clients" => (text.clients(), text.clients_help()),
+        "mcp_blocked_clients" => (text.blocked(), text.blocked_help()),
+        _ => (Words::of(field), Words::with_code(property["description"].as_str().unwrap_or_default())),
+    }
+}

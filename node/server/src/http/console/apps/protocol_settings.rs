@@ -1,0 +1,75 @@
+//! The settings of a forward auth, LDAP, SAML or MCP app, in the formats that `symbolon app settings --as` prints.
+
+use symbolon_core::state::View;
+
+use super::Console;
+use super::settings::{Occasion, SettingsSource, SetupMethod};
+use crate::http::apps::connection;
+use crate::i18n::{Texts, Words};
+use crate::recipes::FilledSetting;
+use crate::recipes::protocols::{self, Connection, Format, ProtocolSetup};
+
+/// A link to the settings in one format.
+pub(super) struct FormatLink {
+    pub(super) name: &'static str,
+    pub(super) title: String,
+    pub(super) is_current: bool,
+}
+
+/// The settings of an app in the chosen format, and the means to see other formats.
+pub(super) struct ProtocolSettings {
+    /// The chosen format first. A page that shows a secret cannot be loaded again, so it has all other formats too.
+    pub(super) methods: Vec<SetupMethod>,
+    /// The links to all formats, unless there is only one, or `methods` has them all.
+    pub(super) links: Vec<FormatLink>,
+}
+
+impl ProtocolSettings {
+    /// `None` for an OpenID Connect app. An unknown format selects the default.
+    pub(super) fn of(console: &Console, view: &View, source: &SettingsSource<'_>, format: &str) -> Option<Self> {
+        let (SettingsSource { id, client, values, occasion, .. }, text) = (source, &*console.app.text);
+        let setup = protocols::setup(client.protocol())?;
+        let cluster = connection(&console.app, view, id, client);
+        let value = |name: &str| values.get(name).map(String::as_str);
+        let connection = Connection::new((id, client), &cluster, value("secret"));
+        let chosen = protocols::format_named(setup, format).unwrap_or_else(|_| connection.default_format(setup));
+        let shows_secret = *occasion != Occasion::Again && value("secret").is_some();
+        let mut formats: Vec<&Format> =
+            setup.formats().iter().filter(|one| shows_secret || one.name == chosen).collect();
+        formats.sort_by_key(|one| one.name != chosen);
+        let methods = formats.into_iter().enumerate().map(|(at, one)| method(text, setup, &connection, at, one));
+        let link = |one: &Format| FormatLink {
+            name: one.name,
+            title: text.say(one.title).into_owned(),
+            is_current: one.name == chosen,
+        };
+        let has_links = !shows_secret && setup.formats().len() > 1;
+        let links = setup.formats().iter().filter(|_| has_links).map(link).collect();
+        Some(ProtocolSettings { methods: methods.collect(), links })
+    }
+}
+
+fn method(
+    text: &Texts,
+    setup: &dyn ProtocolSetup,
+    connection: &Connection<'_>,
+    number: usize,
+    format: &Format,
+) -> SetupMethod {
+    let translate = |filled: &mut FilledSetting| {
+        let labels = filled.fields.iter_mut().map(|(label, _)| label);
+        labels.chain([&mut filled.place]).for_each(|label| *label = text.say(label).into_owned());
+    };
+    let words = |sentence: &str| Words::with_code(&text.say(sentence));
+    let (mut settings, problem) = match setup.settings(connection, format.name) {
+        Ok(settings) => (settings, None),
+        Err(problem) => (Vec::new(), Some(words(&problem))),
+    };
+    settings.iter_mut().for_each(translate);
+    SetupMethod {
+        title: Some(text.say(format.title).into_owned()),
+        problem,
+        notes: setup.notes(connection, format.name).iter().map(|note| words(note)).collect(),
+        ..SetupMethod::new(number, format.name, settings)
+    }
+}
