@@ -14,6 +14,7 @@ mod access_rules;
 mod admin_api_tokens;
 mod admin_repeats;
 mod app_index;
+mod app_protocols;
 mod crdt_campaign;
 mod crdt_expiring;
 mod crdt_laws;

@@ -204,3 +204,11 @@ fn the_key_set_says_when_it_is_old() {
     let count = |only_own| pkeys(&world.view, world.now, only_own)["keys"].as_array().map(Vec::len);
     assert_eq!((count(true), count(false)), (Some(0), Some(1)), "the key is another node's");
 }
+
+#[test]
+fn app_of_another_protocol_gets_no_tokens_for_a_password() {
+    let mut direct = Direct::new();
+    let ldap = symbolon_core::state::Client { ldap: Some(true), ..client(ClientAuthMethod::SecretBasic, &[]) };
+    direct.world.register("direct", ldap);
+    assert_eq!(direct.log_in(ClaimWish::default()).err(), Some("unauthorized_client"));
+}

@@ -165,7 +165,7 @@ fn repeated_commands_report_that_nothing_changed() {
         }
     }
     // `set` has no fields for these.
-    let read_only = ["id", "members", "sub", "disabled", "has_password", "has_second_factor", "passkeys"];
+    let read_only = ["id", "members", "sub", "disabled", "has_password", "has_second_factor", "passkeys", "protocol"];
     let is_field = |noun: &str, field: &str| {
         !read_only.contains(&field) && field != "client_id_issued_at" && (noun, field) != ("group", "name")
     };

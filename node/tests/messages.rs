@@ -12,6 +12,7 @@ use symbolon_server::recipes;
 /// Where such sentences arise.
 const PLACES: &[&str] = &[
     "core/src/admin/",
+    "core/src/apps/",
     "core/src/ask/",
     "core/src/login/",
     "core/src/oauth/",
@@ -33,6 +34,7 @@ const PARTLY_SHOWN: &[&str] = &[
     "node/server/src/config/",
     "node/server/src/mail/message.rs",
     "node/server/src/pki/pem.rs",
+    "node/server/src/recipes/protocols/",
     "node/server/src/settings/",
 ];
 /// The source paths whose messages only programs read.

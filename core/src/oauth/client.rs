@@ -19,7 +19,7 @@ use super::{Form, OAuthError, form};
 use crate::ask::{Context, Stop};
 use crate::config::MAX_ID_BYTES;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
+use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
 
 /// The most bytes of an `Authorization` header that is accepted.
@@ -101,12 +101,35 @@ struct Credentials<'a> {
     assertion: Option<Assertion<'a>>,
 }
 
-/// Authenticates the client of a request. If that fails, a peer may have newer data: the client may have been created,
-/// or its secret changed, on that peer a moment ago.
+/// The error for an app of another protocol at an OAuth endpoint.
+pub(super) const NOT_OAUTH: &str = "this app does not use OAuth 2.0 or OpenID Connect";
+
+/// Authenticates an OAuth client. Apps of other protocols are refused.
 pub(super) fn authenticate<'a>(
     on: &Context<'a>,
     presentation: &'a Presentation,
 ) -> Result<Caller<'a>, Stop<OAuthError>> {
+    authenticate_as(on, presentation, &[AppProtocol::OpenId])
+}
+
+/// Authenticates an app that uses one of these protocols.
+pub(super) fn authenticate_as<'a>(
+    on: &Context<'a>,
+    presentation: &'a Presentation,
+    protocols: &[AppProtocol],
+) -> Result<Caller<'a>, Stop<OAuthError>> {
+    let caller = verify_credentials(on, presentation)?;
+    if protocols.contains(&caller.client.protocol()) {
+        return Ok(caller);
+    }
+    // The ID may have been given to a new app on another node a moment ago.
+    let wanted = on.state.newer(DataKey::Client(caller.id.into_owned()));
+    Err(Stop::Missing(wanted, OAuthError::unauthorized_client(NOT_OAUTH)))
+}
+
+/// Authenticates the client of a request. If that fails, a peer may have newer data: the client may have been created,
+/// or its secret changed, on that peer a moment ago.
+fn verify_credentials<'a>(on: &Context<'a>, presentation: &'a Presentation) -> Result<Caller<'a>, Stop<OAuthError>> {
     let Credentials { id, secret, assertion } = credentials(presentation)?;
     // Everything is looked up and hashed before anything is decided, so that each refusal costs the same.
     let hash = |form: usize| -> [u8; 32] {

@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
 use super::claims::for_access_token;
-use super::client::{Caller, authenticate};
+use super::client::{Caller, authenticate_as};
 use super::outside::{self, Outside};
 use super::pairwise;
 use super::person::{Gone, Person, person};
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, DataKey, Namespace, View};
+use crate::state::{AppProtocol, Client, DataKey, Namespace, View};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,7 +130,7 @@ impl Introspect {
     }
 
     fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<Introspection, OAuthError>>, Stop<OAuthError>> {
-        let caller = authenticate(on, &self.presentation)?;
+        let caller = authenticate_as(on, &self.presentation, &[AppProtocol::OpenId, AppProtocol::Mcp])?;
         if !caller.client.is_confidential() {
             return Err(OAuthError::invalid_client("only confidential clients can introspect tokens").into());
         }

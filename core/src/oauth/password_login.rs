@@ -17,7 +17,9 @@ use super::token::{Issued, signer};
 use super::{Form, OAuthError};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::login::Session;
-use crate::state::{Claims, Client, DataKey, EntryValue, GrantId, REDEMPTION_BYTES, Subject, TOKEN_CLAIMS, View};
+use crate::state::{
+    AppProtocol, Claims, Client, DataKey, EntryValue, GrantId, REDEMPTION_BYTES, Subject, TOKEN_CLAIMS, View,
+};
 use crate::time::Wall;
 
 /// Renewals after one log-in.
@@ -251,7 +253,11 @@ fn client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, Stop<OAuthError>
     let unknown =
         || OAuthError::temporarily_unavailable("the client specified in tokens.password_login does not exist");
     let missing = || Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), unknown());
-    on.state.get::<Client>(id).ok_or_else(missing)
+    let client = on.state.get::<Client>(id).ok_or_else(missing)?;
+    match client.protocol() == AppProtocol::OpenId {
+        true => Ok(client),
+        false => Err(OAuthError::unauthorized_client(super::client::NOT_OAUTH).into()),
+    }
 }
 
 impl std::fmt::Debug for RenewLogin {

@@ -16,6 +16,10 @@ pub struct ClientResponse {
     pub client_id: String,
     /// When the client was created, in Unix seconds.
     pub client_id_issued_at: u64,
+    /// The app's protocol, which follows from its fields and cannot be changed. Older nodes omit it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("type" = "string", "enum" = ["openid", "forward_auth", "ldap", "saml", "mcp"]))]
+    pub protocol: Option<String>,
     /// The display name.
     #[schemars(skip)]
     pub client_name: String,
@@ -55,6 +59,20 @@ impl Listed for ClientResponse {
     fn id(&self) -> &str {
         &self.client_id
     }
+}
+
+/// The details of the cluster that an app's settings contain.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AppConnection {
+    /// The issuer URL, without a trailing slash.
+    pub issuer: String,
+    /// The origin of each member, ordered by node name.
+    pub nodes: Vec<String>,
+    /// The CA certificate that the app must trust, in PEM format, if it is the cluster's own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca: Option<String>,
+    /// Further values of the app's protocol, such as a port or a certificate.
+    pub facts: BTreeMap<String, String>,
 }
 
 /// A new client and its secret. Clients decode it as [`ClientResponse`] and [`ClientSecret`].

@@ -6,8 +6,9 @@ use super::{Authorization, broken};
 use crate::ask::{Context, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
+use crate::oauth::client::NOT_OAUTH;
 use crate::oauth::near_miss::{NearMiss, explained};
-use crate::state::{Client, DataKey};
+use crate::state::{AppProtocol, Client, DataKey};
 use crate::uri;
 
 /// A signed authorization response expires after this time.
@@ -56,6 +57,9 @@ impl<'a> Redirect<'a> {
             return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
         };
         let app = Some(client.name.as_str());
+        if client.protocol() != AppProtocol::OpenId {
+            return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), broken(app, NOT_OAUTH, "")));
+        }
         let (address, is_named) = match (form.get("redirect_uri"), client.redirect_uris.as_slice()) {
             (Some(named), known) if known.iter().any(|known| is_same(client, known, named)) => (named, true),
             (None, [only]) => (only.as_str(), false),

@@ -20,6 +20,15 @@ impl ProxySettings {
         [HTTP, HTTPS, ALL, NO].iter().any(|known| name == *known || name == known.to_ascii_uppercase())
     }
 
+    /// The usable proxy variables among these environment variables.
+    pub fn from_variables(variables: impl Iterator<Item = (String, String)>) -> ProxySettings {
+        let mut proxies = ProxySettings::default();
+        for (name, value) in variables.filter(|(name, _)| ProxySettings::is_variable(name)) {
+            proxies.set(&name, &value).ok();
+        }
+        proxies
+    }
+
     /// Stores a variable. An empty one counts as unset.
     ///
     /// # Errors

@@ -16,6 +16,14 @@ pub fn text(path: &Path) -> io::Result<String> {
     decode(&bytes).map_err(|(line, problem)| io::Error::other(format!("line {line}: {problem}")))
 }
 
+/// Decodes the contents of a file as [`text`] does.
+///
+/// # Errors
+/// A message that names the line that cannot be decoded.
+pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
+    decode(bytes).map_err(|(line, problem)| format!("line {line}: {problem}"))
+}
+
 /// Decodes UTF-8 or UTF-16, with or without a byte order mark. All line endings become line feeds. Those at the end
 /// are removed, as are end-of-file characters.
 ///

@@ -450,7 +450,13 @@ texts! {
     }
     app_kinds: AppKinds {
         web, web_help, public, public_help, service, service_help, device, device_help, by_secret, by_nothing,
-        by_key, by_certificate
+        by_key, by_certificate, forward_auth, forward_auth_help, ldap, ldap_help, saml, saml_help, mcp, mcp_help
+    }
+    app_fields: AppFields {
+        origins, origins_help, home, home_help, metadata, metadata_help, metadata_file, metadata_file_help, entity_id,
+        entity_id_help, acs_urls, acs_urls_help, resource, resource_help, scopes, scopes_help, groups, groups_help,
+        lifetime_help, upstream, upstream_help, public_paths, public_paths_help, name_id, name_id_help, attributes,
+        attributes_help, clients, clients_help, blocked, blocked_help
     }
     app_list: AppList {
         lead, connect, find, kind, all_kinds, show, app, proof, created, count(count), none, none_lead,
@@ -459,14 +465,14 @@ texts! {
     new_app: NewApp {
         title, lead, find, no_recipe(typed), other, other_lead, other_go, connect(app), name, name_help, address,
         address_help(app), addresses, addresses_help, group_of(role), group_help(about), who_help, who_help_roles, what, way_back,
-        way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id)
+        way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id), protocols
     }
     recipe_test: RecipeTest {
         legend, tested(version, date), untested, tested_lead(app, version, date), untested_lead(app, link)
     }
     app_settings: AppSettings {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
-        or_as_compose, or_as_flags, or_as_file,
+        or_as_compose, or_as_flags, or_as_file, or_as_format(format), formats, proxy_lead,
         notes, role(group, about), needs(claim), needs_verified_email, private_authority(link), loopback(issuer, link), own_recipe(command), rule_kept, try_it, try_lead,
         open(app), did_it_work, not_you(app, link)
     }
@@ -485,7 +491,7 @@ texts! {
     one_app: OneApp {
         settings, new_secret, not_saved, ways_back, ways_back_help, after_sign_out, after_sign_out_help,
         sign_out_call, sign_out_call_help, scopes, scopes_help, life, life_help(minutes), minutes, wrong_minutes,
-        token_claims, token_claims_help,
+        token_claims, token_claims_help, certificate,
         about, id, issuer, end, end_lead, delete, gone, gone_lead(link), out_of_use, put_out, is_out, is_back,
         back_for(groups), back_for_all, people, people_lead(link), nobody, keeps_nothing, counting(link), end_for(name),
         ended
@@ -494,7 +500,8 @@ texts! {
         label, help, upload, remove, trademarks
     }
     app_secret: AppSecret {
-        question(app), once, former, go, cancel, none(app), none_public(link), none_key(link), none_certificate(link)
+        question(app), once, former, go, cancel, none(app), none_public(link), none_key(link), none_certificate(link),
+        none_protocol(link)
     }
     app_access: AppAccess {
         title(app), who, everybody, in_groups, nobody, groups, groups_help, which, second_factor, second_factor_help,

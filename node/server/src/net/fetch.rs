@@ -211,6 +211,16 @@ impl Fetcher {
         Ok((head.status, body))
     }
 
+    /// Downloads a document of at most `max_bytes` from a URL that an administrator typed.
+    ///
+    /// # Errors
+    /// The request failed, or its status is not 200. Redirects are not followed.
+    pub async fn download(&self, address: &str, max_bytes: usize) -> Result<Bytes, String> {
+        let request = Request::get(address).header(header::ACCEPT, "*/*");
+        let (head, body) = self.exchange(UrlSource::Administrator, request, None, Some(max_bytes)).await?;
+        if head.status == StatusCode::OK { Ok(body) } else { Err(format!("the server returned {}", head.status)) }
+    }
+
     /// Sends a request, and reads up to `max_bytes` of the response body. With `None`, the body is not read.
     async fn exchange(
         &self,

@@ -19,6 +19,7 @@ mod mail;
 pub(super) mod members;
 mod names;
 mod plain;
+mod protocol_apps;
 mod reach;
 mod recipes;
 mod recovery;

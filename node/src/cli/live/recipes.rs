@@ -9,9 +9,10 @@ use super::reach::Reach;
 use super::saved::Saved;
 use super::show::{self, column, field};
 use crate::cli::{Failure, settings};
+use symbolon_core::state::AppProtocol;
 use symbolon_server::config::Settings;
 use symbolon_server::pki::certificate::CertificateFiles;
-use symbolon_server::recipes::{self, Addresses, Recipe, nearest, read, values};
+use symbolon_server::recipes::{self, Addresses, Recipe, nearest, protocols, read, values};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum RecipeCommand {
@@ -38,11 +39,17 @@ impl RecipeCommand {
     pub(super) fn run(&self, reach: &Reach) -> Result<(), Failure> {
         match self {
             RecipeCommand::List => {
-                let row = |(name, recipe): (&str, Recipe)| json!({ "app": name, "about": recipe.about, "tried": recipe.tried });
-                let rows: Vec<Value> = recipes::all().map(row).collect();
+                let row = |(name, recipe): (&str, Recipe)| json!({ "app": name, "protocol": AppProtocol::OpenId.name(), "about": recipe.about, "tried": recipe.tried });
+                let others = protocols::all_recipes().map(|(protocol, recipe)| {
+                    json!({ "app": recipe.name, "protocol": protocol.name(), "about": recipe.about, "tried": "" })
+                });
+                let rows: Vec<Value> = recipes::all().map(row).chain(others).collect();
                 match reach.json {
                     true => show::json(&rows.into()),
-                    false => show::table(&[field("app"), field("about"), column("tested with", "tried")], &rows),
+                    false => show::table(
+                        &[field("app"), field("protocol"), field("about"), column("tested with", "tried")],
+                        &rows,
+                    ),
                 }
             }
             RecipeCommand::Show { name } => {
@@ -50,7 +57,8 @@ impl RecipeCommand {
                     let meant = nearest(name).map(|known| format!("; did you mean {known}?"));
                     Failure::Failed(format!("recipe {name:?} not found{}", meant.unwrap_or_default()))
                 };
-                let told = told(name, &found(name)?.ok_or_else(unknown)?);
+                let told = found(name)?.map(|recipe| told(name, &recipe));
+                let told = told.or_else(|| describe_protocol_recipe(name)).ok_or_else(unknown)?;
                 if reach.json { show::json(&told) } else { show::fields(&told) }
             }
             RecipeCommand::Check { file } => {
@@ -93,6 +101,18 @@ fn told(name: &str, recipe: &Recipe) -> Value {
         told.retain(|_, value| !value.is_null() && *value != json!("") && *value != json!([]));
     }
     told
+}
+
+fn describe_protocol_recipe(name: &str) -> Option<Value> {
+    let (protocol, recipe) = protocols::find_recipe(None, name)?;
+    let address = if protocol == AppProtocol::Ldap { "" } else { " https://ADDRESS" };
+    Some(json!({
+        "app": recipe.title,
+        "about": recipe.about,
+        "protocol": protocol.name(),
+        "command": format!("symbolon app add {name}{address}"),
+        "settings_as": Vec::from_iter(protocols::setup(protocol)?.formats().iter().map(|format| format.name)),
+    }))
 }
 
 /// The recipe of this name, or in this file; `None` if there is none of the name.

@@ -21,7 +21,7 @@ use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get, post};
-use crate::http::{ApiError, App};
+use crate::http::{ApiError, App, apps};
 
 /// Standard scopes, which no administrator has to define.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
@@ -30,6 +30,7 @@ const READ_ONLY: ReadOnly = ReadOnly {
     fixed: &[
         ("client_id", None),
         ("client_id_issued_at", None),
+        ("protocol", None),
         ("denied", Some("/api/admin/clients/{id}/denied/{user}")),
     ],
     status: &["for_each_of", "undefined_groups", "undefined_scopes"],
@@ -43,6 +44,7 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/clients", get(list).post(create))
         .route("/api/admin/clients/{id}", get(show).put(edit).patch(edit).delete(delete))
         .route("/api/admin/clients/{id}/secret", post(rotate))
+        .route("/api/admin/clients/{id}/connection", get(connection))
 }
 
 fn render(view: &View, id: &str, client: &Client) -> ClientResponse {
@@ -56,6 +58,7 @@ fn render(view: &View, id: &str, client: &Client) -> ClientResponse {
     ClientResponse {
         client_id: id.to_owned(),
         client_id_issued_at: client.created.seconds(),
+        protocol: Some(client.protocol().name().to_owned()),
         client_name: client.name.clone(),
         token_endpoint_auth_method: client.auth_method.name().to_owned(),
         recipe: client.recipe.clone(),
@@ -86,6 +89,12 @@ async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result
     Ok(to_json(client).into_response())
 }
 
+async fn connection(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
+    let view = app.handle.view();
+    let client = view.get::<Client>(&id).ok_or_else(|| not_found("client", &id))?;
+    Ok(to_json(apps::connection(&app, &view, &id, client)).into_response())
+}
+
 async fn create(
     State(app): State<Arc<App>>,
     admin: Admin,
@@ -95,8 +104,9 @@ async fn create(
     let given = Given::take(&mut profile).map_err(Refusal::from)?;
     let client = new_client(&profile).map_err(Refusal::from)?;
     let (Created { id, secret }, receipt) = change(&app, admin, CreateGiven(client.clone(), given), &wait).await?;
-    let client = Client { created: app.now(), ..client };
-    let body = CreatedClient { client: render(&app.handle.view(), &id, &client), client_secret: secret };
+    // The core normalizes some fields. The app is missing only if another request has just deleted it.
+    let (view, sent) = (app.handle.view(), Client { created: app.now(), ..client });
+    let body = CreatedClient { client: render(&view, &id, view.get(&id).unwrap_or(&sent)), client_secret: secret };
     let mut response = (StatusCode::CREATED, with_receipt(body, &receipt)).into_response();
     // An id that the caller chose may have characters with a special meaning in a path. Then there is no `Location`.
     let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte));

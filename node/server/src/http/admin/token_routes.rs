@@ -50,6 +50,7 @@ const ROUTES: &[(&str, Permission, Need)] = &[
     ("groups/{}/members", Read, NO_TOKEN),
     ("clients", Read, Always(&[Change])),
     ("clients/{}", Read, Always(&[Change])),
+    ("clients/{}/connection", Read, NO_TOKEN),
     ("clients/{}/logo", Read, Always(&[Change])),
     ("clients/{}/secret", Never, Always(&[Change])),
     ("clients/{}/access/{}", Read, NO_TOKEN),

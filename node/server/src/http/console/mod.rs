@@ -71,8 +71,8 @@ pub(super) fn routes() -> Routes {
 }
 
 /// The URL at which users open an app. `None` if a browser cannot open it.
-pub(super) fn start_url(client: &Client, issuer: &str) -> Option<String> {
-    apps::start_of(client, issuer)
+pub(super) fn start_url(id: &str, client: &Client, issuer: &str) -> Option<String> {
+    apps::start_of(id, client, issuer)
 }
 
 /// Somebody with a session, on a page that is not for administrators alone.

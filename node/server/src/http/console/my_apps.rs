@@ -6,7 +6,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use symbolon_core::state::{Client, DenialReason, View};
+use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 
 use super::apps::{AppIcon, SearchResults, further_clients, is_found, start_of};
 use super::frame::{Frame, Here};
@@ -64,7 +64,7 @@ fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     let further: BTreeSet<String> = further_clients(view);
     // No administrator vouches for an app that registered itself, so it is not listed.
     let is_meant = |id: &str, client: &Client| {
-        client.grants.contains("authorization_code")
+        (client.grants.contains("authorization_code") || client.protocol() != AppProtocol::OpenId)
             && client.is_self_registered != Some(true)
             && !further.contains(id)
     };
@@ -73,7 +73,7 @@ fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     // People who lack a second factor can set one up when they sign in at the app.
     let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(DenialReason::NoSecondFactor));
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
-        let start = start_of(client, &view.config.issuer).filter(|_| may_use(id))?;
+        let start = start_of(id, client, &view.config.issuer).filter(|_| may_use(id))?;
         let icon = AppIcon::new(app_logos::url(view, id, client.logo_uri.as_deref()), &client.name);
         Some(Tile { name: &client.name, start, icon })
     };

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use symbolon_api::access::AccessVerdict;
 use symbolon_api::audit::AuditLog;
 use symbolon_api::auth::{Credentials, CurrentSession};
-use symbolon_api::clients::{ClientSecret, CreatedClient};
+use symbolon_api::clients::{AppConnection, ClientSecret, CreatedClient};
 use symbolon_api::directory::{RecheckBody, RecheckResult};
 use symbolon_api::invitations::{CreatedInvitation, InvitationBody, InvitationResponse};
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
@@ -163,6 +163,13 @@ fn clients() -> Vec<Operation> {
     operations.extend(logo());
     let denied = "/api/admin/clients/{id}/denied/{user}";
     operations.extend([
+        get(
+            "/api/admin/clients/{id}/connection",
+            "Returns the details of the cluster that an app's settings contain.",
+        )
+        .by(Admin)
+        .fails(&[404])
+        .gives(200, response::<AppConnection>()),
         get("/api/admin/clients/{id}/access/{user}", "Returns whether a user may access an app, and why.")
             .by(Admin)
             .fails(&[404])
