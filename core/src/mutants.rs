@@ -151,6 +151,7 @@ pub enum Mutant {
     AppPasswordOpensOtherApp,
     AppPasswordOutlivesRevocation,
     AppPasswordSkipsRule,
+    AppPasswordIgnoresMarks,
     LinkOutlivesAddress,
     MailedLinkOpensAdministrator,
     LinkSessionServed,

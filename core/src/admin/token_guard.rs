@@ -4,8 +4,8 @@
 use super::api_tokens::active_access;
 use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, Work};
 use crate::state::{
-    Authenticator, CellId, Collection, Credential, FactorResets, Group, Member, Membership, Passkey, Permission,
-    Profile, RecoveryCodes, Sub, TokenDenial, TokenGrant, UpstreamIdentity, Value, View, status,
+    AppPassword, Authenticator, CellId, Collection, Credential, FactorResets, Group, Member, Membership, Passkey,
+    Permission, Profile, RecoveryCodes, Sub, TokenDenial, TokenGrant, UpstreamIdentity, Value, View, status,
 };
 
 /// The collections, keyed by login name, that determine who can sign in as a user.
@@ -66,9 +66,15 @@ fn check(on: &Context<'_>, id: &str, needed: Vec<Permission>) -> Result<(), Toke
 
 fn permission_for(state: &View, change: &Change) -> Permission {
     let administrators = Permission::Granted(TokenGrant::Administrators);
+    let revocation = |cell: &CellId| match state.has_role(AppPassword::user_of(&cell.id)) {
+        true => Permission::Change,
+        false => Permission::RevokeAppPasswords,
+    };
     match change {
         Change::Put(cell, value) if affects_role(state, cell, Some(value)) => administrators,
         Change::Remove(cell) if affects_role(state, cell, None) => administrators,
+        Change::Put(cell, _) if cell.collection == status::APP_PASSWORDS => revocation(cell),
+        Change::Remove(cell) if cell.collection == AppPassword::COLLECTION => revocation(cell),
         // A caller who knows a wrapping key can forge an administrator's session.
         Change::AddWrappingKey(_) => administrators,
         Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Invite(_) => {

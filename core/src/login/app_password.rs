@@ -54,6 +54,28 @@ impl AppPasswordDenial {
     }
 }
 
+/// Whether a password that is not revoked opens its app.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AppPasswordStatus {
+    /// The password is accepted.
+    Active,
+    /// The user does not have access to the app, or the password lacks a required second factor.
+    Suspended,
+    /// The password has reached its expiry time.
+    Expired,
+}
+
+impl AppPasswordStatus {
+    /// The stable name in responses.
+    pub fn name(self) -> &'static str {
+        match self {
+            AppPasswordStatus::Active => "active",
+            AppPasswordStatus::Suspended => "suspended",
+            AppPasswordStatus::Expired => "expired",
+        }
+    }
+}
+
 /// The letters of a well-formed app password.
 struct Letters(Zeroizing<[u8; LETTERS]>);
 
@@ -139,11 +161,16 @@ impl View {
         Ok(user)
     }
 
+    /// The status of a password that [`View::app_passwords`] lists.
+    pub fn app_password_status(&self, user: &str, password: &AppPassword, now: Wall) -> AppPasswordStatus {
+        if self.has_app_password_expired(password, now) {
+            return AppPasswordStatus::Expired;
+        }
+        self.admits_app_password(user, password).map_or(AppPasswordStatus::Suspended, |()| AppPasswordStatus::Active)
+    }
+
     /// Checks that the owner of a password may use its app now, with the factors that its creation had.
-    ///
-    /// # Errors
-    /// The first reason why they may not.
-    pub fn admits_app_password(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
+    fn admits_app_password(&self, user: &str, password: &AppPassword) -> Result<(), DenialReason> {
         known_standing(self, user)?;
         if mutants::on(Mutant::AppPasswordSkipsRule) {
             return Ok(());

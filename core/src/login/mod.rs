@@ -29,8 +29,8 @@ pub use account::{
     NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream,
 };
 pub use app_password::{
-    AppPasswordDenial, CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords,
-    is_app_password,
+    AppPasswordDenial, AppPasswordStatus, CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME,
+    RevokeAppPasswords, is_app_password,
 };
 pub use browser::KeepInBrowser;
 pub use directory::{

@@ -89,6 +89,11 @@ impl AppPassword {
         format!("{user}{SEPARATOR}{id}")
     }
 
+    /// The login name in the ID of a password's cell, or of a mark's.
+    pub fn user_of(cell_id: &str) -> &str {
+        cell_id.split_once(SEPARATOR).map_or(cell_id, |(user, _)| user)
+    }
+
     /// The cell whose every write revokes a user's existing passwords: those for one app, or all.
     pub fn mark_cell(user: &str, client: Option<&str>) -> CellId {
         CellId::new(
@@ -153,17 +158,17 @@ impl View {
             && knows(&marks.access, status::APP_PASSWORDS, &AppPassword::cell_id(user, client))
             && knows(&marks.user_status, status::USERS, user)
             && knows(&marks.app_status, status::CLIENTS, client);
-        let is_revoked = !knows_all_marks || self.is_cut_off(user, password);
+        let is_revoked =
+            !knows_all_marks && !mutants::on(Mutant::AppPasswordIgnoresMarks) || self.is_cut_off(user, password);
         is_revoked && !mutants::on(Mutant::AppPasswordOutlivesRevocation)
             || self.user(user).is_none_or(|owner| owner.sub != *sub || owner.is_disabled)
     }
 
     /// The cells of the passwords that a cutoff revokes. They must be removed before that cutoff expires.
     pub fn cut_off_app_passwords(&self) -> impl Iterator<Item = CellId> {
-        self.all::<AppPassword>("").filter_map(|(id, password)| {
-            let (user, _) = id.split_once(SEPARATOR)?;
-            self.is_cut_off(user, password).then(|| CellId::of::<AppPassword>(id.clone()))
-        })
+        let all = self.all::<AppPassword>("");
+        let revoked = all.filter(|(id, password)| self.is_cut_off(AppPassword::user_of(id), password));
+        revoked.map(|(id, _)| CellId::of::<AppPassword>(id.clone()))
     }
 
     fn is_cut_off(&self, user: &str, password: &AppPassword) -> bool {

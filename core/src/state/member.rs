@@ -61,7 +61,7 @@ pub const TABLE: &[Kind] = &[
     held::<ApiToken>(),
     denials(status::API_TOKENS, "api_token_statuses"),
     held::<AppPassword>(),
-    denials(status::APP_PASSWORDS, "app_password_marks"),
+    denials(status::APP_PASSWORDS, "app_password_statuses"),
     held::<Alias>(),
     held::<AliasOwner>(),
     held::<EmailChange>(),

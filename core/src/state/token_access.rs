@@ -15,7 +15,7 @@ pub enum TokenRole {
     /// Reads and changes everything that needs no [grant](TokenGrant).
     #[n(0)]
     Admin,
-    /// Reads users, and creates password links for users without a role.
+    /// Reads users. For users without a role, it also creates password links and revokes app passwords.
     #[n(1)]
     HelpDesk,
     /// Reads what an administrator can read.
@@ -45,6 +45,8 @@ pub enum Permission {
     ViewUsers,
     /// Creating password links.
     CreateLinks,
+    /// Revoking the app passwords of a user without a role.
+    RevokeAppPasswords,
     /// Reading anything else.
     View,
     /// Making a change that needs no grant.
@@ -111,7 +113,7 @@ impl TokenRole {
     fn allows(self, permission: Permission) -> bool {
         match permission {
             Permission::ViewUsers => true,
-            Permission::CreateLinks => self != TokenRole::ReadOnly,
+            Permission::CreateLinks | Permission::RevokeAppPasswords => self != TokenRole::ReadOnly,
             Permission::View => self != TokenRole::HelpDesk,
             Permission::Change | Permission::Granted(_) => self == TokenRole::Admin,
             Permission::Never => false,
