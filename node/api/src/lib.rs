@@ -13,6 +13,7 @@
 
 pub mod access;
 pub mod api_tokens;
+pub mod app_passwords;
 pub mod audit;
 pub mod auth;
 pub mod clients;

@@ -441,6 +441,15 @@ texts! {
         created(name), shown_once, usage, revoke, revoke_question(name), revoke_lead, revoked_now, transfer,
         transfer_title(name), transfer_lead(user), new_owner, new_owner_help, owner_warning(names, link)
     }
+    app_passwords: AppPasswords {
+        title, lead, name, usage(app, username), valid_since(created), valid_until(created, expires), expired,
+        suspended, revoke(name), revoke_all, revoked, not_found, ends_with_sessions, add, choose_app, device,
+        device_help, expiry, never, in_days(days), create, created(app), shown_once, password, typing, copy, done
+    }
+    app_password_events: AppPasswordEvents {
+        created(person), created_named(person, name, app), not_created(person), revoked_named(person, name, app),
+        removed(person), revoked_at(person, app), all_revoked(person), not_revoked(person)
+    }
     api_token_events: ApiTokenEvents {
         actor(name), created(name), not_created(name), saved(name), not_changed(name), revoked(name), all_revoked,
         transferred(name, person), rejected(name), unknown_rejected

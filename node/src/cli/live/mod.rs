@@ -2,6 +2,7 @@
 //! nodes hold a change.
 
 mod api_tokens;
+mod app_passwords;
 mod apps;
 mod audit;
 mod changed;

@@ -9,6 +9,7 @@ use symbolon_core::state::{Profile, schema_of};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
+use super::app_passwords::AppPasswordCommand;
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
@@ -118,13 +119,16 @@ pub(in crate::cli) enum UserCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
-    /// Revoke all of a user's sessions.
+    /// Revoke all of a user's sessions and app passwords.
     RevokeSessions {
         /// The username.
         name: String,
         #[command(flatten)]
         wait: WaitArgs,
     },
+    /// List and revoke a user's app passwords. Users create them on their account page.
+    #[command(subcommand)]
+    AppPasswords(AppPasswordCommand),
     /// Remove a user's TOTP secret, passkeys and recovery codes, and revoke their sessions.
     ResetFactors {
         /// The username.
@@ -400,6 +404,7 @@ impl UserCommand {
                 let done = format!("deleted user {name}");
                 change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
             }
+            UserCommand::AppPasswords(command) => command.run(node).await,
             UserCommand::Hash => hash(),
         }
     }

@@ -58,6 +58,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Alias>,
     same::<AliasOwner>,
     same::<EmailChange>,
+    same::<AppPassword>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -166,6 +167,7 @@ pub fn members() -> Vec<Vec<u8>> {
         .into_iter()
         .chain(policies())
         .chain(names())
+        .chain([app_password()])
         .zip(0_u8..)
         .map(|(value, kind)| [&[kind], &value[..]].concat())
         .collect()
@@ -189,6 +191,20 @@ fn names() -> [Vec<u8>; 3] {
     let change = EmailChange { sub, address, former: None, id: [4; 16], expires: at, known: String::new() };
     [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&change)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
+}
+
+fn app_password() -> Vec<u8> {
+    let password = AppPassword {
+        name: "phone".into(),
+        hash: [9; 32],
+        sub: Sub([8; 16]),
+        client: "mail".into(),
+        created: Wall(7),
+        expires: Some(Wall(8)),
+        is_mfa: true,
+        marks: RevocationMarks::default(),
+    };
+    Value::of(&password).expect("it is within its bounds").raw().to_vec()
 }
 
 fn consent() -> Consent {

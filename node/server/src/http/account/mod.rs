@@ -1,6 +1,7 @@
 //! The page on which people look after their own account: sessions, passkeys, password, second step. Each part has its own template in
 //! `templates/account/`. A change of password or factors, other than a new passkey, ends all sessions, and this browser gets a new one.
 
+pub(super) mod app_passwords;
 pub(super) mod enrolment;
 mod form;
 pub(super) mod profile;
@@ -34,6 +35,7 @@ use symbolon_core::time::Wall;
 use time::Month;
 use zeroize::Zeroizing;
 
+use self::app_passwords::AppPasswordSection;
 use self::form::AccountForm;
 use self::profile::ProfileSection;
 use super::pages::{Pages, Site};
@@ -57,6 +59,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/account", get(show))
         .merge(profile::routes())
+        .merge(app_passwords::routes())
         .route("/ui/account/sign-out", post(sign_out_everywhere))
         .route("/ui/account/sessions/end", post(end_session))
         .route("/ui/account/apps/remove", post(remove_app))
@@ -95,6 +98,7 @@ struct AccountPage<'a> {
     until: Words<'a>,
     sessions: Vec<ShownSession<'a>>,
     apps: Vec<ShownApp<'a>>,
+    app_passwords: AppPasswordSection<'a>,
     passkeys: Vec<ShownPasskey<'a>>,
     /// How many of the passkeys work at the issuer URL.
     usable_passkeys: usize,
@@ -307,6 +311,7 @@ impl Person {
             until: shown_moment(text, *expires),
             sessions: self.sessions(&view, now),
             apps: apps(text, &view, user, now),
+            app_passwords: AppPasswordSection::of(&self.app, &view, &self.session),
             passkeys: view.passkeys(user).iter().map(shown).collect(),
             usable_passkeys: view.usable_passkeys(user).len(),
             is_passkey_only: view.is_passkey_only(user),
@@ -387,6 +392,7 @@ fn done<'a>(app: &'a Pages, what: &str) -> Option<Words<'a>> {
         "passkey" => text.passkeys.added(),
         "session-ended" => text.sessions.ended(),
         "app-removed" => text.apps.removed(),
+        "app-password-revoked" => text.app_passwords.revoked(),
         "passkey-removed" => and_signed_out(text, text.passkeys.removed()),
         "account-removed" => and_signed_out(text, text.upstreams.removed()),
         _ => return profile::done(text, what),

@@ -3,6 +3,7 @@
 
 mod access;
 mod api_tokens;
+pub(super) mod app_passwords;
 mod audit;
 pub(super) mod bearer;
 mod clients;
@@ -75,6 +76,7 @@ pub(super) fn routes() -> Routes {
         .merge(directory::routes())
         .merge(keys::routes())
         .merge(api_tokens::routes())
+        .merge(app_passwords::routes())
         .merge(nodes::routes())
         .merge(recovery::routes())
         .merge(members::routes())

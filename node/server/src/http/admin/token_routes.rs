@@ -40,6 +40,8 @@ const ROUTES: &[(&str, Permission, Need)] = &[
     ("users/{}/sessions", Read, Always(&[Change])),
     ("users/{}/sessions/{}", Never, Always(&[Change])),
     ("users/{}/apps/{}", Never, Always(&[Change])),
+    ("users/{}/app-passwords", ViewUsers, Always(&[Permission::RevokeAppPasswords])),
+    ("users/{}/app-passwords/{}", Never, Always(&[Permission::RevokeAppPasswords])),
     ("invitations", Read, Always(&[Change])),
     ("invitations/{}", Read, Always(&[Change])),
     ("sessions", Never, Always(&[Change])),

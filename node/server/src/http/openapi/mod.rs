@@ -3,6 +3,7 @@
 
 mod admin;
 mod api_tokens;
+mod app_passwords;
 mod apps;
 mod derived;
 mod operation;

@@ -1,4 +1,4 @@
-//! The page of one person for helpers. It shows no more than `GET /api/admin/users/{name}` returns to them.
+//! The page of one person for helpers. It shows no more than the admin API returns to them.
 
 use askama::Template;
 use axum::response::Response;
@@ -7,6 +7,7 @@ use symbolon_core::state::User;
 use super::super::Console;
 use super::super::frame::{Frame, Here};
 use super::{below, called, is_in_directory, nobody, ways_in, why};
+use crate::http::account::app_passwords::{self, ShownAppPassword};
 use crate::http::login::people::render;
 use crate::i18n::Words;
 
@@ -28,6 +29,9 @@ struct HelpPage<'a> {
     /// Why the person cannot sign in although they are not disabled.
     locked_out: Option<Words<'a>>,
     groups: Vec<&'a str>,
+    app_passwords: Vec<ShownAppPassword<'a>>,
+    /// Whether the reader may revoke the app passwords.
+    may_revoke: bool,
     /// Why the reader can make no link for this person.
     obstacle: Option<Words<'a>>,
 }
@@ -50,6 +54,8 @@ pub(super) async fn show(console: &Console, login_name: &str) -> Result<Response
         locked_out: why::locked_out(console, &view, login_name).await,
         ways_in: ways_in(console, &view, login_name),
         groups: view.groups_of(login_name).map(|group| view.group_name(group)).collect(),
+        app_passwords: app_passwords::listed(&console.app.text, &view, login_name, console.app.now()),
+        may_revoke: view.may_let_in(&console.session.user, login_name),
         obstacle,
         person,
         frame,

@@ -1,5 +1,6 @@
 //! The pages that find, invite, edit and disable people. Each destructive action has its own confirmation page.
 
+mod app_passwords;
 mod edit;
 mod enrolment;
 mod help;
@@ -41,6 +42,7 @@ pub(super) fn routes() -> Routes {
         .route("/ui/people/{name}/groups", get(show::show).post(show::change_groups))
         .route("/ui/people/{name}/claims", get(show::show).post(show::change_claim))
         .route("/ui/people/{name}/end", get(show::show).post(show::end_one))
+        .route(app_passwords::ROUTE, get(show::show).post(app_passwords::revoke))
         .route("/ui/people/{name}/why", get(why::show).post(why::pardon))
         .route(LINK, get(link::ask).post(link::make))
         .route("/ui/people/{name}/enrolment-link", get(enrolment::ask).post(enrolment::make))
@@ -51,14 +53,14 @@ pub(super) fn routes() -> Routes {
 const LINK: &str = "/ui/people/{name}/link";
 
 /// The pages that helpers see, by their routes.
-const FOR_HELPERS: [&str; 5] =
-    ["/ui/people", "/ui/people/{name}", "/ui/people/{name}/", "/ui/people/{name}/why", LINK];
+const FOR_HELPERS: [&str; 6] =
+    ["/ui/people", "/ui/people/{name}", "/ui/people/{name}/", "/ui/people/{name}/why", LINK, app_passwords::ROUTE];
 
-/// Whether helpers may make this request. The only form that they may submit is the one that makes a link.
+/// Whether helpers may make this request. They may submit only the forms that make a link and revoke app passwords.
 pub(super) fn is_for_helpers(method: &Method, route: &str) -> bool {
     match *method {
         Method::GET | Method::HEAD => FOR_HELPERS.contains(&route),
-        Method::POST => route == LINK,
+        Method::POST => route == LINK || route == app_passwords::ROUTE,
         _ => false,
     }
 }

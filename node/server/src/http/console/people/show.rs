@@ -14,6 +14,7 @@ use super::super::claims::{self, ClaimList};
 use super::super::frame::{Frame, Here};
 use super::list::PROPOSED_GROUPS;
 use super::{below, called, help, is_in_directory, nobody, page_of, question_of, ways_in, why};
+use crate::http::account::app_passwords::{self, ShownAppPassword};
 use crate::http::account::{ShownApp, ShownSession, apps, shown_session};
 use crate::http::login::people::{again, go, not_now, render};
 use crate::http::login::session::session_id;
@@ -45,6 +46,7 @@ struct PersonPage<'a> {
     changed: Option<Words<'a>>,
     sessions: Vec<ShownSession<'a>>,
     apps: Vec<ShownApp<'a>>,
+    app_passwords: Vec<ShownAppPassword<'a>>,
     usable: UsableApps<'a>,
     /// Ids and names of apps, to ask whether the person may use one.
     all_apps: Vec<(&'a str, &'a str)>,
@@ -94,6 +96,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         usable: UsableApps::of(view, login_name),
         all_apps: why::apps(view),
         apps: apps(text, view, login_name, console.app.now()),
+        app_passwords: app_passwords::listed(text, view, login_name, console.app.now()),
         other_groups: others.take(PROPOSED_GROUPS).map(|group| view.group_name(group)).collect(),
         groups,
         claims: ClaimList::of(view.own_claims(login_name)),

@@ -1,0 +1,72 @@
+//! A user's app passwords. Administrators and the help desk list and revoke them. Only the user can create one.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use symbolon_api::app_passwords::{AppPasswordInfo, AppPasswordList};
+use symbolon_core::ask::{Actor, Question, Receipt};
+use symbolon_core::login::RevokeAppPasswords;
+use symbolon_core::time::Wall;
+
+use super::users::meant;
+use super::{Admin, Helper, change, not_found, receipt_alone};
+use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, delete, get};
+use crate::http::{ApiError, App};
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/users/{user}/app-passwords", get(list).delete(revoke_all))
+        .route("/api/admin/users/{user}/app-passwords/{id}", delete(revoke_one))
+}
+
+async fn list(State(app): State<Arc<App>>, _: Helper, Named(user): Named) -> Result<Response, ApiError> {
+    let (user, view, now) = (meant(&app, user), app.handle.view(), app.now());
+    view.user(&user).ok_or_else(|| not_found("user", &user))?;
+    let listed = view.app_passwords(&user).into_iter().map(|(id, password)| AppPasswordInfo {
+        id: id.to_owned(),
+        name: password.name.clone(),
+        client_id: password.client.clone(),
+        created: password.created.seconds(),
+        expires: password.expires.map(Wall::seconds),
+        status: view.app_password_status(&user, password, now).name().to_owned(),
+    });
+    Ok(to_json(AppPasswordList { app_passwords: listed.collect() }).into_response())
+}
+
+async fn revoke_all(
+    State(app): State<Arc<App>>,
+    Helper(admin): Helper,
+    Named(user): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let (question, wait) = (RevokeAppPasswords { user: meant(&app, user), id: None }, wait.or_soon());
+    Ok(receipt_alone(&revoke(&app, admin, question, &wait).await?, &wait, None))
+}
+
+async fn revoke_one(
+    State(app): State<Arc<App>>,
+    Helper(admin): Helper,
+    Named((user, id)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let (question, wait) = (RevokeAppPasswords { user: meant(&app, user), id: Some(id) }, wait.or_soon());
+    Ok(receipt_alone(&revoke(&app, admin, question, &wait).await?, &wait, None))
+}
+
+/// Revokes app passwords for an administrator, or for a help desk member if their owner has no role.
+pub(in crate::http) async fn revoke(
+    app: &App,
+    admin: Admin,
+    question: RevokeAppPasswords,
+    wait: &Wait,
+) -> Result<Receipt, ApiError> {
+    if matches!(&admin.0, Actor::User(by) if !app.handle.view().may_let_in(by, &question.user)) {
+        let why = "only administrators can revoke the app passwords of administrators and help desk members";
+        app.note_refusal(&admin.0, RevokeAppPasswords::NAME, question.user, why);
+        return Err(ApiError::new(403, "not_an_admin", why));
+    }
+    change(app, admin, question, wait).await.map(|((), receipt)| receipt)
+}
