@@ -13,6 +13,7 @@ mod access;
 mod account_conflicts;
 mod accounts;
 mod api_tokens;
+mod app_passwords;
 mod apps;
 mod authorization;
 mod caller;
@@ -148,6 +149,8 @@ tasks! {
     RevokeApiToken revoke_api_token 1 "revoke an API token while another node transfers it",
     RemoveTokenOwner remove_token_owner 1 "disable and delete the owner of API tokens",
     UseApiToken use_api_token 1 "a script tests the limits of its API token",
+    AddAppPassword add_app_password 1 "PERSON creates an app password",
+    EndAppPasswords end_app_passwords 1 "revoke a user's app passwords in several ways",
     Register register 1 "an app registers itself and requests authorization from PERSON",
     Race race 3 "two nodes change PERSON or APP concurrently",
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",

@@ -13,6 +13,7 @@ macro_rules! plan {
 }
 
 mod api_tokens;
+mod app_passwords;
 mod catalogue;
 mod invitations;
 mod member;

@@ -99,7 +99,7 @@ impl HttpNode {
     }
 
     /// A browser in which the user is signed in now, in half of the cases in which there is one.
-    fn own_browser(&self, user: &str) -> Option<Browser> {
+    pub(super) fn own_browser(&self, user: &str) -> Option<Browser> {
         let (probe, browsers) = (self.probe(), self.browsers.borrow());
         let is_own = |browser: &&Browser| browser.session(&probe).is_some_and(|session| session.user == user);
         browsers.signed_in.values().find(is_own).filter(|_| self.once_in(2)).cloned()

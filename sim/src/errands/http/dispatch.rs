@@ -57,6 +57,7 @@ impl HttpNode {
             AddUser add_user, CreateGiven create_client, RotateSecret rotate_secret, TakeBack revoke_consent,
             Allow consent, ManageRegistration manage_registration,
             CreateApiToken create_api_token,
+            CreateAppPassword create_app_password,
             CreateInvitation create_invitation,
         }
         accepted! {
@@ -69,6 +70,7 @@ impl HttpNode {
             SetMembership set_membership, EditGroup edit_group, DeleteGroup delete_group, EditClient edit_client,
             DeleteClient delete_client, SetDenial set_denial, PutPlain put_plain, RemovePlain remove_plain,
             RevokeApiToken revoke_api_token, TransferApiToken transfer_api_token,
+            RevokeAppPasswords revoke_app_passwords,
             EndSession end_session, SetWrappingKey set_wrapping_key,
         }
         Ok(None)

@@ -7,6 +7,7 @@
 mod account;
 mod admin;
 mod api_tokens;
+mod app_passwords;
 mod browser;
 mod console;
 mod dispatch;

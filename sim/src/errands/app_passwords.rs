@@ -1,0 +1,236 @@
+//! Errands about the life cycle of app passwords. The errands of LDAP and forward auth present them over their protocols.
+
+use std::time::Duration;
+
+use symbolon_core::admin::{
+    CreateGiven, DeleteClient, DeleteUser, EditClient, EndSessions, Given, ResetFactors, SetDenial, SetDisabled,
+    new_client,
+};
+use symbolon_core::ask::{self, Outcome, Question};
+use symbolon_core::login::{CreateAppPassword, LogIn, Passed, RevokeAppPasswords, Session};
+
+use super::accounts::{new_password, new_user};
+use super::*;
+
+/// An app password that the ledger has recorded.
+#[derive(Clone)]
+pub(super) struct HeldAppPassword {
+    pub id: String,
+    pub user: String,
+    pub client: String,
+    pub password: String,
+    /// The number of the credential. [`Caller::is_good`] predicts whether a node must accept the password.
+    pub number: usize,
+}
+
+/// Presents a password to a node's published view, as the protocols do.
+struct Presentation {
+    client: String,
+    user: String,
+    password: String,
+}
+
+impl Question for Presentation {
+    type Answer = bool;
+
+    const NAME: &'static str = "check_app_password";
+
+    fn decide(&self, on: &ask::Context<'_>) -> Outcome<bool> {
+        Outcome::answer(on.state.check_app_password(&self.client, &self.user, &self.password, on.now.wall).is_ok())
+    }
+}
+
+/// The events that revoke an app password permanently.
+#[derive(Clone, Copy, Debug)]
+enum Ending {
+    Revocation,
+    RevokeAll,
+    SignOut,
+    Disabling,
+    PasswordReset,
+    FactorReset,
+    Denial,
+    UserDeletion,
+    AppDeletion,
+}
+
+const ENDINGS: [Ending; 9] = [
+    Ending::Revocation,
+    Ending::RevokeAll,
+    Ending::SignOut,
+    Ending::Disabling,
+    Ending::PasswordReset,
+    Ending::FactorReset,
+    Ending::Denial,
+    Ending::UserDeletion,
+    Ending::AppDeletion,
+];
+
+/// A user and an app that exist for one errand.
+struct Owner {
+    user: String,
+    password: String,
+    client: String,
+}
+
+impl Probe {
+    fn accepts_app_password(&self, client: &str, user: &str, password: &str) -> bool {
+        self.ask(Presentation { client: client.into(), user: user.into(), password: password.into() })
+    }
+}
+
+impl Caller {
+    /// Whether the cluster offers app passwords. The modelled older release lacks them as it lacks API tokens.
+    pub fn has_app_passwords(&self) -> bool {
+        self.has_api_tokens()
+    }
+
+    /// Creates an app password in a fresh session, and records it in the ledger.
+    ///
+    /// If the user is the errand's person, the ledger follows their sign-outs and the policies. The caller reports every
+    /// other ending, such as a denial or the app's deletion, to [`Caller::expect_app_password_ended`]. The password of
+    /// any other user must have ended before the errand does.
+    pub async fn create_app_password(&mut self, session: &Session, client: &str) -> Result<HeldAppPassword> {
+        let (user, client) = (session.user.clone(), client.to_owned());
+        let lifetime_s = (user == self.name() || self.once_in(2)).then(|| self.one_of(&[30, 365]) * DAY_S);
+        let request = CreateAppPassword {
+            session: session.clone(),
+            client: client.clone(),
+            name: format!("phone-{}", self.probe().unique()),
+            lifetime: lifetime_s.map(Duration::from_secs),
+        };
+        let created = self.ask(request).await?;
+        let held =
+            HeldAppPassword { id: created.id, user, client, password: created.password.to_string(), number: 0 };
+        self.misuse_app_password(&held)?;
+        let kept = held.clone();
+        let mut credential = Credential::new(format!("{}'s app password", held.user), move |probe, _| {
+            Ok(probe.accepts_app_password(&kept.client, &kept.user, &kept.password))
+        });
+        if held.user == self.name() {
+            let factors = if session.is_mfa() { 2 } else { 1 };
+            credential = credential.of(self.who).needs(Gate::MeetsPolicy(self.who, factors));
+        }
+        if let Some(lifetime_s) = lifetime_s {
+            credential = credential.until(self.now_s() + lifetime_s);
+        }
+        Ok(HeldAppPassword { number: self.hold(credential.ends_with([Tie::Everything]))?, ..held })
+    }
+
+    /// Records that a password has ended, and checks that this node refuses it.
+    pub fn expect_app_password_ended(&mut self, held: &HeldAppPassword, why: &'static str) -> Result<()> {
+        self.ledger.end(Tie::Credential(held.number), why);
+        self.ledger.present_just_ended(&self.probe())
+    }
+
+    fn misuse_app_password(&self, HeldAppPassword { user, client, password, .. }: &HeldAppPassword) -> Result<()> {
+        let probe = self.probe();
+        let altered =
+            format!("{}{}", &password[..password.len() - 1], if password.ends_with('a') { 'b' } else { 'a' });
+        ensure!(!probe.accepts_app_password(client, user, &altered), "a wrong app password is accepted");
+        let other = symbolon_core::testkit::USER;
+        ensure!(!probe.accepts_app_password(client, other, password), "an app password signs another user in");
+        ensure!(probe.log_in(user, password).is_none(), "an app password opens a browser session");
+        Ok(())
+    }
+
+    async fn add_ldap_app(&self, id: &str) -> Result<()> {
+        let client = new_client(&json!({ "client_name": id, "ldap": true }))?;
+        self.ask(CreateGiven(client, Given { id: Some(id.to_owned()), ..Given::default() })).await.map(drop)
+    }
+
+    /// The person creates a password that opens one app only. It stays in the ledger for later errands.
+    pub async fn add_app_password(&mut self) -> Result<()> {
+        if !self.has_app_passwords() {
+            return Ok(());
+        }
+        let Some(browser) = self.sign_in().await? else { return Ok(()) };
+        let [own, other] = ["inbox", "calendar"].map(|prefix| format!("{prefix}{}", self.ledger.errands));
+        for id in [&own, &other] {
+            self.add_ldap_app(id).await?;
+        }
+        let HeldAppPassword { user, password, .. } = self.create_app_password(&browser.session, &own).await?;
+        ensure!(!self.probe().accepts_app_password(&other, &user, &password), "an app password opens another app");
+        let request = |client: &str| CreateAppPassword {
+            session: browser.session.clone(),
+            client: client.into(),
+            name: "laptop".into(),
+            lifetime: None,
+        };
+        let is_refused = self.probe().later(6 * MINUTE_S).ask(request(&own)).is_err();
+        ensure!(is_refused, "an app password is created without a recent sign-in");
+        self.ask(EditClient { id: own.clone(), profile: json!({ "for": [] }) }).await?;
+        let is_closed =
+            !self.probe().accepts_app_password(&own, &user, &password) && self.probe().ask(request(&own)).is_err();
+        ensure!(is_closed, "an app password bypasses the app's access rule");
+        self.ask(EditClient { id: own, profile: json!({ "for": null }) }).await?;
+        self.ask(DeleteClient { id: other }).await?;
+        self.look().await
+    }
+
+    /// Each ending is final, even after it is undone, and even for a password that another node creates meanwhile.
+    pub async fn end_app_passwords(&mut self) -> Result<()> {
+        if !self.has_app_passwords() {
+            return Ok(());
+        }
+        let [user, client] = ["mailer", "mailbox"].map(|prefix| format!("{prefix}{}", self.ledger.errands));
+        let mut owner = Owner { user, password: self.probe().unique(), client };
+        self.ask(new_user(&owner.user, &owner.password, json!({}))).await?;
+        self.add_ldap_app(&owner.client).await?;
+        for ending in ENDINGS {
+            let session = self.session_of_owner(&owner).await?;
+            let held = self.create_app_password(&session, &owner.client).await?;
+            self.end_and_undo(ending, &mut owner, &held).await?;
+            self.expect_app_password_ended(&held, "it was revoked").with_context(|| format!("after {ending:?}"))?;
+        }
+        if self.replica.has_peer() {
+            let session = self.session_of_owner(&owner).await?;
+            self.replica.await_agreement().await;
+            self.replica.isolate();
+            self.replica.pose_at_peer(RevokeAppPasswords { user: owner.user.clone(), id: None });
+            let held = self.create_app_password(&session, &owner.client).await?;
+            self.replica.rejoin().await;
+            self.expect_app_password_ended(&held, "another node concurrently revoked all of them")?;
+        }
+        self.ask(DeleteClient { id: owner.client }).await
+    }
+
+    async fn session_of_owner(&self, owner: &Owner) -> Result<Session> {
+        match self.ask(LogIn { username: owner.user.clone(), password: owner.password.clone().into() }).await? {
+            Passed::In(logged_in) => Ok(logged_in.session),
+            Passed::Half(_) => bail!("a second factor is required, but the user has none"),
+        }
+    }
+
+    async fn end_and_undo(&self, ending: Ending, owner: &mut Owner, held: &HeldAppPassword) -> Result<()> {
+        let (user, client) = (owner.user.clone(), owner.client.clone());
+        match ending {
+            Ending::Revocation => self.ask(RevokeAppPasswords { user, id: Some(held.id.clone()) }).await,
+            Ending::RevokeAll => self.ask(RevokeAppPasswords { user, id: None }).await,
+            Ending::SignOut => self.ask(EndSessions { user }).await,
+            Ending::Disabling => {
+                self.ask(SetDisabled { name: user.clone(), disabled: true }).await?;
+                self.ask(SetDisabled { name: user, disabled: false }).await
+            }
+            Ending::PasswordReset => {
+                owner.password = self.probe().unique();
+                self.ask(new_password(user, &owner.password)).await
+            }
+            Ending::FactorReset => self.ask(ResetFactors { name: user }).await,
+            Ending::Denial => {
+                let denial =
+                    |denied| SetDenial { user: user.clone(), client: client.clone(), denied, by: "operator".into() };
+                self.ask(denial(true)).await?;
+                self.ask(denial(false)).await
+            }
+            Ending::UserDeletion => {
+                self.ask(DeleteUser { name: user.clone() }).await?;
+                self.ask(new_user(&user, &owner.password, json!({}))).await.map(drop)
+            }
+            Ending::AppDeletion => {
+                self.ask(DeleteClient { id: client.clone() }).await?;
+                self.add_ldap_app(&client).await
+            }
+        }
+    }
+}
