@@ -11,6 +11,7 @@ use symbolon_core::state::Credential;
 use symbolon_core::time::Wall;
 
 use crate::common::cluster::Cluster;
+use crate::login_app_passwords::{add_ldap_app, request};
 
 /// A question whose directory lookup has this answer.
 struct WithAnswer<Q>(Q, Attested);
@@ -136,6 +137,30 @@ impl Fixture {
     fn is_staff(&self, number: usize) -> bool {
         self.cluster.nodes[0].view.is_member(&name(number), "staff")
     }
+}
+
+#[test]
+fn recheck_revokes_app_passwords_permanently() {
+    let mut fixture = Fixture::new(1, 2);
+    add_ldap_app(&mut fixture.cluster, "mail");
+    let passwords = [0, 1].map(|number| {
+        let cookie = fixture.cookies[number].clone().into();
+        let session = fixture.cluster.ask(0, OpenSession { cookie }).expect("a session");
+        fixture.cluster.ask(0, request(&session, "phone")).expect("a valid request").password
+    });
+    let accepted = |fixture: &Fixture| {
+        let (view, now) = (&fixture.cluster.nodes[0].view, fixture.cluster.now(0).wall);
+        [0, 1].map(|number| view.check_app_password("mail", &name(number), &passwords[number], now).is_ok())
+    };
+    assert_eq!(accepted(&fixture), [true, true]);
+    fixture.directory.insert(name(0), DirectoryAccount::Locked);
+    fixture.recheck(0);
+    assert_eq!(accepted(&fixture), [false, true]);
+    fixture.restore_and_sign_in(0);
+    assert_eq!(accepted(&fixture), [false, true]);
+    let config = Config::clone(&fixture.cluster.nodes[0].config);
+    fixture.cluster.reconfigure(0, Config { directory: None, ..config });
+    assert_eq!(accepted(&fixture), [false, false], "no recheck is possible without a directory");
 }
 
 #[test]

@@ -30,6 +30,7 @@ mod gossip_rounds;
 mod invitations;
 mod keys_signing;
 mod link_handshake;
+mod login_app_passwords;
 mod login_browser;
 mod login_conflicts;
 mod login_directory;

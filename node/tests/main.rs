@@ -11,6 +11,7 @@ mod admin_cli;
 mod api_tokens;
 mod app_access;
 mod app_logos;
+mod app_passwords;
 mod app_trial;
 mod audit_failures;
 mod backup;

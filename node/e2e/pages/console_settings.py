@@ -260,6 +260,38 @@ def app_logo(stage: Stage, person: Person) -> None:
     expect(person.page.locator("span.coin")).to_be_visible()
 
 
+@scene("app passwords")
+def app_passwords(stage: Stage, person: Person) -> None:
+    person.node = node = stage.begin_node(f"passwords-{person.name}")
+    node.run("user", "add", person.name, text=PASSWORD + "\n")
+    node.run("group", "join", "admins", person.name)
+    person.sign_in()
+    expect(person.page.locator("#app-passwords")).to_have_count(0)
+    node.run("app", "add", "mail", "ldap=true")
+    for device, days in [("Phone", ""), ("Laptop", "90")]:
+        person.open("/ui/account")
+        person.press("New app password")
+        person.fill("Device or program", device)
+        person.page.locator("#app-password-days").select_option(days)
+        person.look(f"app-password-new-{device.lower()}")
+        person.press("Create app password")
+        person.see("Your app password")
+        assert person.page.locator("#app-username").inner_text() == person.name
+        password = person.page.locator("#app-password").inner_text()
+        assert re.fullmatch(r"symb(-[a-z]{4}){5}", password), "the password has an unexpected format"
+        person.look("app-password-created")
+        person.press("Done")
+        person.see("App passwords")
+        assert password not in person.page.content(), "the password is shown again"
+    person.press("Revoke Phone")
+    person.read("App password revoked")
+    person.open(f"/ui/people/{person.name}")
+    expect(person.page.locator("[name=revoke]")).to_have_count(1)
+    person.look("person-app-passwords")
+    person.press("Revoke all")
+    expect(person.page.locator("#app-passwords")).to_have_count(0, timeout=PATIENCE_MS)
+
+
 @scene("API tokens, reusable invitations and new names", plain=False)
 def tokens_and_names(stage: Stage, person: Person) -> None:
     post = Post()

@@ -43,9 +43,9 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "users.helper_group",
         kind: OptionKind::Text,
         default: Some(""),
-        meaning: "Members of this group have the help desk role. They can view users and create invitation and \
-                  password reset links, in the console or with the CLI. They cannot make other changes, or create \
-                  links for administrators or other help desk members. If empty, the role is disabled.",
+        meaning: "Members of this group have the help desk role. They can view users, create invitation and \
+                  password reset links, and revoke app passwords, in the console or with the CLI. They cannot make \
+                  other changes, or act on administrators or other help desk members. If empty, the role is disabled.",
         set: |s, v| {
             s.helper_group = v.text();
             Ok(())

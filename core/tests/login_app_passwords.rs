@@ -1,0 +1,328 @@
+//! App passwords: what they open, what revokes them, and that nothing revives them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use data_encoding::BASE32_NOPAD;
+use serde_json::json;
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Change, Context, Outcome, Question, Refusal};
+use symbolon_core::config::{CUTOFF_TTL, Config, MAX_APP_PASSWORDS, Without};
+use symbolon_core::crdt::ExpiringMap;
+use symbolon_core::login::*;
+use symbolon_core::replica::Table;
+use symbolon_core::state::{AppPassword, Capability, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, Subject, View};
+use symbolon_core::testkit;
+
+use crate::common::cluster::Cluster;
+
+const PASSWORD: &str = "a long enough secret";
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+struct Write(Change);
+
+impl Question for Write {
+    type Answer = ();
+
+    const NAME: &'static str = "write";
+
+    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
+        Outcome::Done { answer: (), changes: vec![self.0.clone()] }
+    }
+}
+
+pub fn add_ldap_app(cluster: &mut Cluster, id: &str) {
+    let client = new_client(&json!({ "client_name": id, "ldap": true })).expect("a valid profile");
+    cluster.ask(0, CreateGiven(client, Given { id: Some(id.into()), ..Given::default() })).expect("a new app");
+}
+
+fn plain(password: &str) -> Option<Password> {
+    Some(Password::Plain(password.to_owned().into()))
+}
+
+fn add_eva(cluster: &mut Cluster) {
+    let eva = AddUser { name: "eva".into(), profile: json!({}), groups: [].into(), password: plain(PASSWORD) };
+    cluster.ask(0, eva).expect("a new user");
+}
+
+/// A cluster with the user eva, and the LDAP apps mail and calendar.
+fn cluster(nodes: usize) -> Cluster {
+    let mut cluster = Cluster::of(nodes);
+    add_eva(&mut cluster);
+    add_ldap_app(&mut cluster, "mail");
+    add_ldap_app(&mut cluster, "calendar");
+    cluster.run_ms(2_000);
+    cluster
+}
+
+fn sign_in(cluster: &mut Cluster, place: usize) -> Session {
+    let passed = cluster.ask(place, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
+    passed.expect("her password").signed_in().expect("no second factor").session
+}
+
+pub fn request(session: &Session, name: &str) -> CreateAppPassword {
+    CreateAppPassword { session: session.clone(), client: "mail".into(), name: name.into(), lifetime: None }
+}
+
+fn create(cluster: &mut Cluster, place: usize) -> CreatedAppPassword {
+    let session = sign_in(cluster, place);
+    cluster.ask(place, request(&session, &format!("phone {place}"))).expect("a valid request")
+}
+
+fn check(cluster: &Cluster, place: usize, password: &str) -> Result<Arc<str>, AppPasswordDenial> {
+    cluster.nodes[place].view.check_app_password("mail", "eva", password, cluster.now(place).wall)
+}
+
+/// The result when all cutoffs have expired.
+fn check_later(cluster: &Cluster, place: usize, password: &str) -> Result<Arc<str>, AppPasswordDenial> {
+    let later = cluster.now(place).wall.after(2 * CUTOFF_TTL);
+    let view = View { entries: ExpiringMap::new(later), ..View::clone(&cluster.nodes[place].view) };
+    view.check_app_password("mail", "eva", password, later)
+}
+
+fn refused_field(cluster: &mut Cluster, request: CreateAppPassword) -> String {
+    match cluster.ask(0, request) {
+        Err(AccountFault::Invalid(invalid)) => invalid.field.to_string(),
+        other => panic!("expected an invalid field: {other:?}"),
+    }
+}
+
+fn set_rule(cluster: &mut Cluster, profile: serde_json::Value) {
+    cluster.ask(0, EditClient { id: "mail".into(), profile }).expect("a valid rule");
+}
+
+fn set_denial(cluster: &mut Cluster, client: &str, denied: bool) {
+    let denial = SetDenial { user: "eva".into(), client: client.into(), denied, by: "operator".into() };
+    cluster.ask(0, denial).expect("both exist");
+}
+
+/// Sets up an authenticator app, and returns a recovery code.
+fn add_authenticator(cluster: &mut Cluster) -> String {
+    let session = sign_in(cluster, 0);
+    let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).expect("a fresh session");
+    let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
+    let code = totp::code(&secret, cluster.now(0).wall);
+    cluster.ask(0, NewAuthenticator { session, hidden: started.hidden, code }).expect("a valid code")[0].to_string()
+}
+
+type Ending = fn(&mut Cluster);
+
+/// The events on the first node that revoke all of eva's passwords for mail. Each is undone where that is possible.
+const ENDINGS: [(&str, Ending); 11] = [
+    ("revoking all", |cluster| {
+        cluster.ask(0, RevokeAppPasswords { user: "eva".into(), id: None }).expect("she exists");
+    }),
+    ("signing out everywhere", |cluster| cluster.ask(0, EndSessions { user: "eva".into() }).expect("she exists")),
+    ("resetting factors", |cluster| cluster.ask(0, ResetFactors { name: "eva".into() }).expect("she exists")),
+    ("setting a password", |cluster| {
+        let edit = EditUser { name: "eva".into(), profile: json!({}), password: plain("set by an administrator") };
+        cluster.ask(0, edit).expect("she exists");
+    }),
+    ("changing her password", |cluster| {
+        let change =
+            ChangePassword { session: sign_in(cluster, 0), password: "one that she chose".to_owned().into() };
+        cluster.ask(0, change).expect("a fresh session");
+    }),
+    ("adding a second factor", |cluster| drop(add_authenticator(cluster))),
+    ("disabling", |cluster| {
+        for disabled in [true, false] {
+            cluster.ask(0, SetDisabled { name: "eva".into(), disabled }).expect("she exists");
+        }
+    }),
+    ("denying", |cluster| {
+        set_denial(cluster, "mail", true);
+        set_denial(cluster, "mail", false);
+    }),
+    ("deleting the user", |cluster| {
+        cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she exists");
+        add_eva(cluster);
+    }),
+    ("deleting the app", |cluster| {
+        cluster.ask(0, DeleteClient { id: "mail".into() }).expect("it exists");
+        add_ldap_app(cluster, "mail");
+    }),
+    ("revoking everything", |cluster| drop(cluster.ask(0, EndEverything).expect("it cannot fail"))),
+];
+
+#[test]
+fn password_opens_one_app_for_one_user_in_any_spelling_and_only_its_hash_is_stored() {
+    let mut cluster = cluster(2);
+    let password = create(&mut cluster, 0).password.to_string();
+    cluster.run_ms(2_000);
+    let letters = password.replace('-', "");
+    for typed in [password.clone(), letters.clone(), password.to_uppercase(), password.replace('-', " ") + " "] {
+        assert!(is_app_password(&typed));
+        assert_eq!(check(&cluster, 1, &typed).as_deref(), Ok("eva"));
+    }
+    let padded = password.clone() + &" ".repeat(64);
+    for typed in ["", PASSWORD, "symbolonisaloginservices", &letters[1..], &format!("{letters}a"), &padded] {
+        assert!(!is_app_password(typed), "{typed}");
+        assert_eq!(check(&cluster, 1, typed), Err(AppPasswordDenial::Wrong));
+    }
+    let (view, now) = (cluster.nodes[1].view.clone(), cluster.now(1).wall);
+    let guess = "symb-aaaa-aaaa-aaaa-aaaa-aaaa";
+    for (app, user, typed) in
+        [("calendar", "eva", &*password), ("mail", testkit::USER, &password), ("mail", "eva", guess)]
+    {
+        assert_eq!(view.check_app_password(app, user, typed, now), Err(AppPasswordDenial::Wrong));
+    }
+    let stale = View { is_caught_up: false, ..View::clone(&view) };
+    assert_eq!(stale.check_app_password("mail", "eva", &password, now), Err(AppPasswordDenial::NotReady));
+    for secret in [&password, &letters].map(String::as_bytes) {
+        assert!(cluster.nodes[0].disk.values().all(|row| !row.windows(secret.len()).any(|part| part == secret)));
+    }
+    assert!(cluster.ask(0, LogIn { username: "eva".into(), password: password.into() }).is_err());
+}
+
+#[test]
+fn each_ending_is_permanent_and_reaches_a_password_that_is_created_concurrently() {
+    for (name, end) in ENDINGS {
+        let mut cluster = cluster(2);
+        let earlier = create(&mut cluster, 0);
+        cluster.run_ms(2_000);
+        cluster.split(0, 1, true);
+        end(&mut cluster);
+        let concurrent = create(&mut cluster, 1);
+        assert!(check_later(&cluster, 1, &concurrent.password).is_ok(), "{name}");
+        cluster.split(0, 1, false);
+        cluster.run_ms(20_000);
+        for (place, created) in [(0, &earlier), (1, &earlier), (0, &concurrent), (1, &concurrent)] {
+            assert!(check(&cluster, place, &created.password).is_err(), "{name}");
+            assert!(check_later(&cluster, place, &created.password).is_err(), "{name}");
+            assert!(cluster.nodes[place].view.app_passwords("eva").is_empty(), "{name}");
+        }
+    }
+}
+
+#[test]
+fn revoking_one_password_or_denying_another_app_leaves_the_rest_valid() {
+    let mut cluster = cluster(2);
+    cluster.ask(0, EndSessions { user: "eva".into() }).expect("she exists");
+    cluster.run_ms(2_000);
+    let (kept, lost) = (create(&mut cluster, 1), create(&mut cluster, 0));
+    let revocation = |user: &str, id: &str| RevokeAppPasswords { user: user.into(), id: Some(id.into()) };
+    assert!(matches!(cluster.ask(0, revocation(testkit::USER, &lost.id)), Err(Refusal::NotFound { .. })));
+    let refusal = cluster.ask(0, revocation("eva", &lost.password)).expect_err("it is not an ID");
+    assert!(!refusal.to_string().contains(&*lost.password));
+    cluster.ask(1, revocation("eva", &lost.id)).expect("the peer looks it up");
+    set_denial(&mut cluster, "calendar", true);
+    cluster.run_ms(2_000);
+    assert_eq!(check(&cluster, 0, &lost.password), Err(AppPasswordDenial::Wrong));
+    assert!(check(&cluster, 0, &kept.password).is_ok() && check_later(&cluster, 0, &kept.password).is_ok());
+}
+
+#[test]
+fn cutoff_without_a_mark_is_made_permanent() {
+    let mut cluster = cluster(1);
+    let created = create(&mut cluster, 0);
+    cluster.ask(0, Write(Change::cut_off(Subject::User("eva"))));
+    assert_eq!(check(&cluster, 0, &created.password), Err(AppPasswordDenial::Revoked));
+    let session = sign_in(&mut cluster, 0);
+    // Creating a password also removes revoked ones, so the test restores the first record.
+    let id = AppPassword::cell_id("eva", &created.id);
+    let record = cluster.nodes[0].view.get::<AppPassword>(&id).expect("it is stored").clone();
+    let newer = cluster.ask(0, request(&session, "laptop")).expect("a valid request");
+    cluster.ask(0, Write(Change::put(id, &record).expect("a valid record")));
+    cluster.kill(0);
+    cluster.boot(0).expect("an intact disk");
+    cluster.run_ms(20_000);
+    assert_eq!(check_later(&cluster, 0, &created.password), Err(AppPasswordDenial::Wrong));
+    assert!(check_later(&cluster, 0, &newer.password).is_ok());
+}
+
+#[test]
+fn accepting_a_backup_revokes_its_passwords() {
+    let mut cluster = cluster(2);
+    let created = create(&mut cluster, 0);
+    cluster.run_ms(2_000);
+    (0..2).for_each(|place| cluster.kill(place));
+    let meta = testkit::rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
+    let restored = meta.put_back(cluster.now(0).wall).expect("a meta row");
+    testkit::write(&mut cluster.nodes[0].disk, vec![restored]);
+    cluster.boot(0).expect("an intact disk");
+    cluster.run_ms(40_000);
+    assert_eq!(check(&cluster, 0, &created.password), Err(AppPasswordDenial::NotReady));
+    cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
+    cluster.run_ms(40_000);
+    let denial = check_later(&cluster, 0, &created.password);
+    assert!(matches!(denial, Err(AppPasswordDenial::Revoked | AppPasswordDenial::Wrong)), "{denial:?}");
+}
+
+#[test]
+fn password_counts_as_the_factors_of_its_creation() {
+    let mut cluster = cluster(1);
+    let single = create(&mut cluster, 0);
+    let lacks_factor = Err(AppPasswordDenial::Denied(DenialReason::NoSecondFactor));
+    let policies = |values| SetPolicies { values, replaces: true, author: None };
+    cluster.ask(0, policies(json!({ "two_factor": "everyone" }))).expect("valid policies");
+    assert_eq!(check(&cluster, 0, &single.password), lacks_factor);
+    cluster.ask(0, policies(json!({}))).expect("valid policies");
+    assert!(check(&cluster, 0, &single.password).is_ok());
+    set_rule(&mut cluster, json!({ "second_factor": "required" }));
+    assert_eq!(check(&cluster, 0, &single.password), lacks_factor);
+
+    let code = add_authenticator(&mut cluster);
+    let log_in = LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() };
+    let Ok(Passed::Half(Ticket(ticket))) = cluster.ask(0, log_in) else { panic!("she has a second factor") };
+    let proof = FactorProof::Code(code.into());
+    let session = cluster.ask(0, ShowSecondFactor { ticket, proof }).expect("a recovery code").session;
+    let weak = Session { amr: vec!["pwd".into()], ..session.clone() };
+    assert_eq!(cluster.ask(0, request(&weak, "laptop")).err(), Some(AccountFault::SignInAgain));
+    let double = cluster.ask(0, request(&session, "laptop")).expect("two factors");
+    assert!(check(&cluster, 0, &double.password).is_ok());
+
+    let view = &cluster.nodes[0].view;
+    let record = AppPassword { is_mfa: false, ..view.app_passwords("eva")[0].1.clone() };
+    assert_eq!(view.app_password_status("eva", &record, cluster.now(0).wall), AppPasswordStatus::Suspended);
+}
+
+#[test]
+fn password_expires_and_expired_ones_do_not_count_against_the_limit() {
+    let mut cluster = cluster(1);
+    let session = sign_in(&mut cluster, 0);
+    let brief = CreateAppPassword { lifetime: Some(Duration::from_secs(60)), ..request(&session, "brief") };
+    let brief = cluster.ask(0, brief).expect("the shortest lifetime");
+    for number in 1..MAX_APP_PASSWORDS {
+        cluster.ask(0, request(&session, &number.to_string())).expect("there is room");
+    }
+    assert_eq!(refused_field(&mut cluster, request(&session, "extra")), "passwords");
+    assert!(check(&cluster, 0, &brief.password).is_ok());
+    cluster.run_ms(61_000);
+    assert_eq!(check(&cluster, 0, &brief.password), Err(AppPasswordDenial::Expired));
+    cluster.ask(0, request(&session, "extra")).expect("one has expired");
+    assert_eq!(cluster.nodes[0].view.stored_app_passwords("eva").count(), MAX_APP_PASSWORDS);
+    cluster.run_ms(240_000);
+    assert_eq!(cluster.ask(0, request(&session, "late")).err(), Some(AccountFault::SignInAgain));
+}
+
+#[test]
+fn invalid_requests_name_their_field() {
+    let mut cluster = cluster(2);
+    let (existing, session, openid) = (create(&mut cluster, 0), sign_in(&mut cluster, 0), cluster.create_client(0));
+    set_denial(&mut cluster, "calendar", true);
+    let named = |name: &str| request(&session, name);
+    let invalid = [
+        ("name", named(" ")),
+        ("name", named(&"x".repeat(MAX_APP_PASSWORD_NAME_BYTES + 1))),
+        ("name", named("two\nlines")),
+        ("name", named("phone 0")),
+        ("name", named(&existing.password)),
+        ("app", CreateAppPassword { client: openid, ..named("a") }),
+        ("app", CreateAppPassword { client: "absent".into(), ..named("a") }),
+        ("app", CreateAppPassword { client: "calendar".into(), ..named("a") }),
+        ("expires_in", CreateAppPassword { lifetime: Some(Duration::from_secs(59)), ..named("a") }),
+        ("expires_in", CreateAppPassword { lifetime: Some(MAX_APP_PASSWORD_LIFETIME + DAY), ..named("a") }),
+    ];
+    for (field, request) in invalid {
+        assert_eq!(refused_field(&mut cluster, request), field);
+    }
+    let apps: Vec<String> = cluster.nodes[0].view.apps_for_passwords(&session).map(|(id, _)| id.into()).collect();
+    assert_eq!(apps, ["mail"]);
+
+    cluster.kill(1);
+    let without = Without { capabilities: [Capability::APP_PASSWORDS.0].into(), ..Without::default() };
+    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
+    cluster.boot(1).expect("an intact disk");
+    cluster.run_ms(10_000);
+    assert_eq!(refused_field(&mut cluster, named("a")), "nodes");
+}
