@@ -12,6 +12,7 @@ mod api_tokens;
 mod app_access;
 mod app_logos;
 mod app_passwords;
+mod app_protocols;
 mod app_trial;
 mod audit_failures;
 mod backup;
