@@ -34,7 +34,7 @@ async fn follow(browser: &mut Browser<'_>, mut answer: Answer) -> Answer {
         address = answer.header("location").to_owned();
         answer = browser.get(&address).await;
     }
-    assert!(address.starts_with("/ui/sign-in/enrol?"), "{address}");
+    assert!(address.starts_with("/ui/sign-in/enroll?"), "{address}");
     answer
 }
 
@@ -47,16 +47,16 @@ async fn enrolment_page(browser: &mut Browser<'_>, user: &str) -> Answer {
 #[allow(clippy::disallowed_methods, reason = "an authenticator app has its own clock")]
 async fn enrol(browser: &mut Browser<'_>, page: &Answer) -> String {
     let request = value(&html(page), "request").replace("&#38;", "&");
-    let page = html(&browser.post("/ui/sign-in/enrol/authenticator", &[("request", &request)]).await.expect(200));
+    let page = html(&browser.post("/ui/sign-in/enroll/authenticator", &[("request", &request)]).await.expect(200));
     let key = page.split("<code>").nth(1).and_then(|rest| rest.split('<').next()).expect("the key");
     let secret = BASE32_NOPAD.decode(key.replace(' ', "").as_bytes()).expect("base32");
     let now = Wall(SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64);
     let (hidden, code, path) =
-        (value(&page, "hidden"), totp::code(&secret, now), "/ui/sign-in/enrol/authenticator/confirm");
+        (value(&page, "hidden"), totp::code(&secret, now), "/ui/sign-in/enroll/authenticator/confirm");
     browser.post(path, &[("request", &request), ("hidden", &hidden), ("code", "12")]).await.expect(400);
     let codes =
         html(&browser.post(path, &[("request", &request), ("hidden", &hidden), ("code", &code)]).await.expect(200));
-    assert!(codes.contains("id=\"codes\"") && !browser.cookies.contains_key("symbolon_enrolment"), "{codes}");
+    assert!(codes.contains("id=\"codes\"") && !browser.cookies.contains_key("symbolon_enrollment"), "{codes}");
     let next = codes.split("class=\"btn go\" href=\"").nth(1).and_then(|rest| rest.split('"').next());
     next.expect("a link").replace("&#38;", "&")
 }
@@ -72,7 +72,7 @@ async fn user_enrols_on_the_way_to_an_app_and_the_ticket_opens_nothing_else() {
     let world = world().await;
     add_notes(&world).await;
     guard(&world, "bob", 7).await;
-    world.login("bob", "alice123").await.error(403, "enrolment_required");
+    world.login("bob", "alice123").await.error(403, "enrollment_required");
     let why = world.json("GET", "/api/admin/clients/notes/access/bob", None).await.expect(200).json();
     assert_eq!(why["reason"], "no_second_factor");
 
@@ -99,10 +99,10 @@ async fn administrator_who_saves_a_policy_is_led_to_enrol_with_a_passkey() {
     world.json("GET", "/api/admin/users", None).await.expect(401);
     let redirect = alice.get("/ui/people").await.expect(303);
     follow(&mut alice, redirect).await.expect(200);
-    let options = alice.json("/ui/sign-in/enrol/passkey", json!({})).await.expect(200).json();
+    let options = alice.json("/ui/sign-in/enroll/passkey", json!({})).await.expect(200).json();
     let credential = SoftwareKey::new(7, "id.example").create_json(&options);
     let made = json!({ "name": "", "credential": credential, "request": "to=/ui/people" });
-    let enrolled = alice.json("/ui/sign-in/enrol/passkey/answer", made).await.expect(200).json();
+    let enrolled = alice.json("/ui/sign-in/enroll/passkey/answer", made).await.expect(200).json();
     assert_eq!((&enrolled["next"], enrolled["codes"].as_array().map(Vec::len)), (&json!("/ui/people"), Some(8)));
     alice.get("/ui/people").await.expect(200);
 }
@@ -113,12 +113,12 @@ async fn after_the_grace_period_only_an_administrators_link_permits_enrolment() 
     guard(&world, "bob", 0).await;
     let (mut alice, mut bob) = (Browser::new(&world), Browser::new(&world));
     enrolment_page(&mut bob, "bob").await.expect(403);
-    bob.json("/ui/sign-in/enrol/passkey", json!({})).await.error(403, "link_required");
+    bob.json("/ui/sign-in/enroll/passkey", json!({})).await.error(403, "link_required");
     alice.password("alice").await.expect(200);
-    assert!(html(&alice.get("/ui/people/bob/why").await.expect(200)).contains("/ui/people/bob/enrolment-link"));
-    assert!(html(&alice.post("/ui/people/bob/enrolment-link", &[]).await.expect(200)).contains("/ui/enrol/"));
+    assert!(html(&alice.get("/ui/people/bob/why").await.expect(200)).contains("/ui/people/bob/enrollment-link"));
+    assert!(html(&alice.post("/ui/people/bob/enrollment-link", &[]).await.expect(200)).contains("/ui/enroll/"));
 
-    let made = world.json("POST", "/api/admin/users/bob/enrolment-link", None).await.expect(201).json();
+    let made = world.json("POST", "/api/admin/users/bob/enrollment-link", None).await.expect(201).json();
     let path = made["link"].as_str().and_then(|link| link.strip_prefix("https://id.example")).expect("a link");
     bob.get(path).await.expect(200);
     bob.get("/api/auth/session").await.expect(401);
@@ -170,7 +170,7 @@ async fn link_from_a_help_desk_token_permits_no_enrolment_even_if_an_administrat
 async fn configuration_requires_two_factors_without_a_cluster_policy() {
     let world =
         World::of(directory(), &[OPTIONS[0], OPTIONS[1], ("SYMBOLON_POLICIES__TWO_FACTOR", "administrators")]).await;
-    world.login("alice", "alice123").await.error(403, "enrolment_required");
+    world.login("alice", "alice123").await.error(403, "enrollment_required");
     world.login("bob", "alice123").await.expect(200);
     enrolment_page(&mut Browser::new(&world), "alice").await.expect(200);
 }

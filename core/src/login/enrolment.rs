@@ -204,7 +204,7 @@ impl Decision for Enrol {
     type Value = Enrolled;
     type Fault = AccountFault;
 
-    const NAME: &'static str = "enrol";
+    const NAME: &'static str = "enroll";
 
     fn subject(&self) -> String {
         self.user.clone()

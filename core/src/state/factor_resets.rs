@@ -58,7 +58,7 @@ impl Member for FactorResets {
 
 impl Member for Enrolments {
     const COLLECTION: Collection = Collection(37);
-    const NAME: &'static str = "enrolments";
+    const NAME: &'static str = "enrollments";
 
     fn check(&self) -> Result<(), Invalid> {
         Ok(())

@@ -361,7 +361,7 @@ def confirm(person: Person, page: str) -> None:
     button.click()
 
 
-@scene("an administrator withdraws access and creates an enrolment link", plain=False)
+@scene("an administrator withdraws access and creates an enrollment link", plain=False)
 def withdrawals(stage: Stage, person: Person) -> None:
     person.node = node = stage.begin_node("withdrawals")
     for name in (person.name, "ben", "eva"):
@@ -396,11 +396,11 @@ def withdrawals(stage: Stage, person: Person) -> None:
     node.run("settings", "set", "policies", "two_factor_groups=finance", "two_factor_grace_days=0")
     eva.open("/ui/account")
     eva.give_password()
-    eva.read("you need an enrolment link")
+    eva.read("you need an enrollment link")
     eva.look("enrolment-needs-link")
     person.open("/ui/people/eva")
     person.press("Check access")
-    person.press("Create an enrolment link")
+    person.press("Create an enrollment link")
     confirm(person, "enrolment-link-create")
     link = person.page.locator(".once .big code").inner_text()
     person.look("enrolment-link-created")

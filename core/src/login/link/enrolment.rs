@@ -68,7 +68,7 @@ impl Decision for MakeEnrolmentLink {
     const NAME: &'static str = "make_link";
 
     fn subject(&self) -> String {
-        format!("enrol {}", self.user)
+        format!("enroll {}", self.user)
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Option<Link>, Refusal> {
@@ -103,7 +103,7 @@ impl Decision for MakeEnrolmentLink {
         let letter = Letter::new(on, name, user.sub, LinkPurpose::Reset, maker, None);
         let letter = letter.with_api_token(token.map(|token| &*token.id));
         let link = sealed::hide_value(on, LABEL, &letter).map(|value| Link {
-            address: format!("{}/ui/enrol/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
+            address: format!("{}/ui/enroll/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
             expires: letter.expires(),
         });
         Ok((link, Vec::new()))

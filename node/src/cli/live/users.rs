@@ -360,7 +360,7 @@ impl UserCommand {
                 print_link(node, &format!("{}/reset", path(&name)), "", no_mail).await
             }
             UserCommand::Link { name } => {
-                print_link(node, &format!("{}/enrolment-link", path(&name)), "", false).await
+                print_link(node, &format!("{}/enrollment-link", path(&name)), "", false).await
             }
             UserCommand::Set { name, fields, profile, password, wait } => {
                 let mut profile = known_fields().change(node, &path(&name), &profile.merge(fields)?).await?;

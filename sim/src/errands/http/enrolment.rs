@@ -8,8 +8,8 @@ use super::browser::SESSION;
 use super::*;
 use crate::errands::policies::{Enrollee, NEXT_CODE_S};
 
-const BEGIN: &str = "/ui/sign-in/enrol/authenticator";
-const CONFIRM: &str = "/ui/sign-in/enrol/authenticator/confirm";
+const BEGIN: &str = "/ui/sign-in/enroll/authenticator";
+const CONFIRM: &str = "/ui/sign-in/enroll/authenticator/confirm";
 
 impl HttpNode {
     /// Signs in with the password, and follows the redirects to the enrolment page.
@@ -26,7 +26,7 @@ impl HttpNode {
         self.enter_password(&mut Browser::script(), "", credentials).await?.expect(403)?;
         let mut browser = Browser::default();
         self.enrolment_page(&mut browser, user).await?.expect(403)?;
-        self.browse(&mut browser, get(&format!("/ui/enrol/{link}"))).await?.expect(200)?;
+        self.browse(&mut browser, get(&format!("/ui/enroll/{link}"))).await?.expect(200)?;
         let page = self.enrolment_page(&mut browser, user).await?.expect(200)?;
         self.browse(&mut browser.clone(), get("/api/auth/session")).await?.expect(401)?;
         let page = self.submit(&mut browser, &page, BEGIN, &[]).await?.expect(200)?;

@@ -31,22 +31,22 @@ use crate::http::middleware::read::{self, Json, Named, soon};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::{Pages, Site};
 
-const PAGE: &str = "/ui/sign-in/enrol";
+const PAGE: &str = "/ui/sign-in/enroll";
 /// The cookie with the enrolment ticket, followed by [`STAYS`] if the user selected "Stay signed in".
-const COOKIE: &str = "symbolon_enrolment";
+const COOKIE: &str = "symbolon_enrollment";
 const STAYS: &str = ".stay";
 /// The cookie with the enrolment link that the browser opened. It is `Lax`, because links come from other sites.
-const LINK_COOKIE: &str = "symbolon_enrolment_link";
+const LINK_COOKIE: &str = "symbolon_enrollment_link";
 const LINK_MAX_AGE_S: u64 = 3600;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/enrol/{value}", get(open_link))
+        .route("/ui/enroll/{value}", get(open_link))
         .route(PAGE, get(show))
-        .route("/ui/sign-in/enrol/authenticator", post(begin_authenticator))
-        .route("/ui/sign-in/enrol/authenticator/confirm", post(confirm_authenticator))
-        .route("/ui/sign-in/enrol/passkey", post(begin_passkey))
-        .route("/ui/sign-in/enrol/passkey/answer", post(confirm_passkey))
+        .route("/ui/sign-in/enroll/authenticator", post(begin_authenticator))
+        .route("/ui/sign-in/enroll/authenticator/confirm", post(confirm_authenticator))
+        .route("/ui/sign-in/enroll/passkey", post(begin_passkey))
+        .route("/ui/sign-in/enroll/passkey/answer", post(confirm_passkey))
 }
 
 #[derive(Template)]

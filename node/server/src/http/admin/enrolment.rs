@@ -18,7 +18,7 @@ use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/users/{name}/enrolment-link", post(create))
+    Routes::new().route("/api/admin/users/{name}/enrollment-link", post(create))
 }
 
 async fn create(State(app): State<Arc<App>>, admin: Admin, Named(name): Named) -> Result<Response, ApiError> {

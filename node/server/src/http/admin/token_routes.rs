@@ -31,7 +31,7 @@ const ROUTES: &[(&str, Permission, Need)] = &[
     ("users", ViewUsers, Always(&[Change])),
     ("users/{}", ViewUsers, Always(&[Change])),
     ("users/{}/name", Never, ChangeUser),
-    ("users/{}/enrolment-link", Never, ChangeUser),
+    ("users/{}/enrollment-link", Never, ChangeUser),
     ("users/{}/disabled", Never, Always(&[Change])),
     ("users/{}/factors", Never, Always(&[Change])),
     ("users/{}/groups/{}", Never, Always(&[Change])),

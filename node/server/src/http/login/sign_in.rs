@@ -217,7 +217,7 @@ impl Visitor<'_> {
         {
             let how =
                 "a policy requires two-factor authentication for this user: sign in with a browser to set it up";
-            return Err(ApiError::new(403, "enrolment_required", how));
+            return Err(ApiError::new(403, "enrollment_required", how));
         }
         Ok(step)
     }

@@ -232,7 +232,7 @@ fn users() -> Vec<Operation> {
              the link is used.",
         )),
         post(
-            "/api/admin/users/{name}/enrolment-link",
+            "/api/admin/users/{name}/enrollment-link",
             "Creates a single-use link, valid for one day, that lets a user set up the second factor that a policy \
              requires. The user still has to sign in.",
         )

@@ -148,7 +148,7 @@ impl Teller<'_> {
                 [done.authenticator_added(who), not.authenticator_added(who)]
             }
             "new_recovery_codes" => [done.codes_made(who), not.codes_made(who)],
-            "enrol" => [self.text.enrolment.audit_done(who), self.text.enrolment.audit_refused(who)],
+            "enroll" => [self.text.enrolment.audit_done(who), self.text.enrolment.audit_refused(who)],
             "stop_second_factor" => [done.second_step_ended(who), not.second_step_ended(who)],
             "add_passkey" | "new_passkey" => [done.passkey_added(who), not.passkey_added(who)],
             "remove_passkey" => [done.passkey_removed(who), not.passkey_removed(who)],
@@ -459,7 +459,7 @@ fn action_of<'a>(action: &'a str, collection: &str) -> &'a str {
         ("changed", "users") => "edit_user",
         ("removed", "users") => "delete_user",
         ("changed", "factor_resets") => "reset_factors",
-        ("changed", "enrolments") => "enrol",
+        ("changed", "enrollments") => "enroll",
         ("changed" | "removed", "policies") => "set_policies",
         ("changed", "groups") => "edit_group",
         ("removed", "groups") => "delete_group",

@@ -40,7 +40,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Que
         last: text.enrolment.create_link_end(),
         button: text.person_questions.make_link(),
         is_final: false,
-        address: site.at(&format!("{}/enrolment-link", below(user))),
+        address: site.at(&format!("{}/enrollment-link", below(user))),
         back: site.at(&page_of(user)),
         problem,
     })

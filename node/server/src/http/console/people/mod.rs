@@ -45,7 +45,7 @@ pub(super) fn routes() -> Routes {
         .route(app_passwords::ROUTE, get(show::show).post(app_passwords::revoke))
         .route("/ui/people/{name}/why", get(why::show).post(why::pardon))
         .route(LINK, get(link::ask).post(link::make))
-        .route("/ui/people/{name}/enrolment-link", get(enrolment::ask).post(enrolment::make))
+        .route("/ui/people/{name}/enrollment-link", get(enrolment::ask).post(enrolment::make))
         .route("/ui/people/{name}/{act}", get(question::ask).post(question::carry_out))
 }
 

@@ -301,7 +301,7 @@ fn against_here<'a>(console: &'a Console, view: &View, name: &str) -> Option<(Wo
         return Some((text.two_passwords(), new_link(console, view, name)));
     }
     if view.enrolment(name, console.app.now()).is_some_and(Enrolment::needs_link) {
-        let (text, address) = (&console.app.text.enrolment, format!("{}/enrolment-link", below(name)));
+        let (text, address) = (&console.app.text.enrolment, format!("{}/enrollment-link", below(name)));
         let remedy = AccessRemedy::page(text.create_link(), console.app.site().at(&address));
         return Some((text.why_needs_link(), console.is_admin().then_some(remedy).into_iter().collect()));
     }
