@@ -2,6 +2,7 @@
 //! a link to its page.
 
 mod api_tokens;
+mod app_passwords;
 mod apps;
 mod names;
 
@@ -96,7 +97,7 @@ impl Teller<'_> {
     /// The sentence that describes an action or its refusal.
     fn sentence(&self, deed: &Deed<'_>, is_refused: bool) -> Words<'static> {
         let told = self.of_person(deed).or_else(|| self.of_access(deed)).or_else(|| self.of_app(deed));
-        let told = told.or_else(|| self.of_api_token(deed));
+        let told = told.or_else(|| self.of_api_token(deed)).or_else(|| self.of_app_password(deed));
         let told =
             told.or_else(|| self.of_names(deed)).or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
         let [done, refused] = told.unwrap_or_else(|| {
@@ -147,7 +148,7 @@ impl Teller<'_> {
                 [done.authenticator_added(who), not.authenticator_added(who)]
             }
             "new_recovery_codes" => [done.codes_made(who), not.codes_made(who)],
-            "enrol" => [self.text.enrolment.audit_done(who), self.text.enrolment.audit_refused(who)],
+            "enroll" => [self.text.enrolment.audit_done(who), self.text.enrolment.audit_refused(who)],
             "stop_second_factor" => [done.second_step_ended(who), not.second_step_ended(who)],
             "add_passkey" | "new_passkey" => [done.passkey_added(who), not.passkey_added(who)],
             "remove_passkey" => [done.passkey_removed(who), not.passkey_removed(who)],
@@ -458,7 +459,7 @@ fn action_of<'a>(action: &'a str, collection: &str) -> &'a str {
         ("changed", "users") => "edit_user",
         ("removed", "users") => "delete_user",
         ("changed", "factor_resets") => "reset_factors",
-        ("changed", "enrolments") => "enrol",
+        ("changed", "enrollments") => "enroll",
         ("changed" | "removed", "policies") => "set_policies",
         ("changed", "groups") => "edit_group",
         ("removed", "groups") => "delete_group",
