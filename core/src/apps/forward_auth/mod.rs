@@ -1,22 +1,41 @@
-//! Forward auth: a reverse proxy asks a node whether to admit each request.
+//! Forward auth: a reverse proxy asks a node whether to admit each request. docs/reference/forward-auth.md specifies the
+//! exchange.
 
+mod admissions;
+mod check;
+mod cookies;
+mod identity;
+mod request;
+mod sign_in;
+
+pub use self::admissions::Admissions;
+pub use self::check::{Check, CheckResult, Verdict, check};
+pub use self::cookies::SiteCookie;
+pub use self::identity::RemoteUser;
+pub use self::request::{CheckPath, Headers, is_identity_header};
+pub use self::sign_in::{Callback, CallbackResult, ListSite, SignOutAtSite, SiteSignOut};
 use crate::ask::{Change, Context, Refusal};
-use crate::state::Client;
+use crate::state::{AppOrigin, Client};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const FIELDS: &[&str] = &["protect", "origins"];
+pub(super) const FIELDS: &[&str] = &["protect", "origins", "upstream_url", "public_paths"];
 
 /// Normalizes and validates a new or edited app. See [`super::prepare`].
 pub(super) fn prepare(
-    _on: &Context<'_>,
-    _id: &str,
+    on: &Context<'_>,
+    id: &str,
     client: Client,
-    _known: Option<&Client>,
+    known: Option<&Client>,
 ) -> Result<(Client, Vec<Change>), Refusal> {
-    Ok((client, Vec::new()))
+    let known = known.map_or(&[][..], |known| &known.origins);
+    let origins = on.state.checked_origins(id, &client.origins, known)?;
+    let entries = origins.iter().map(|origin| AppOrigin::id(origin, id));
+    let entries = entries.filter(|entry| on.state.get::<AppOrigin>(entry).is_none());
+    let changes = entries.map(|entry| Change::put(entry, &AppOrigin {})).collect::<Result<_, _>>()?;
+    Ok((Client { origins, ..client }, changes))
 }
 
 /// The further changes when an app is deleted.
-pub(super) fn removal(_on: &Context<'_>, _id: &str, _client: &Client) -> Vec<Change> {
-    Vec::new()
+pub(super) fn removal(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
+    on.state.origin_entries(id).map(Change::remove::<AppOrigin>).collect()
 }

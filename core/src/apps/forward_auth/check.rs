@@ -1,0 +1,236 @@
+//! The decision about one request to a protected site. It changes nothing, so a node answers from its published view.
+
+use std::sync::Arc;
+
+use super::admissions::Admissions;
+use super::cookies::{self, SiteCookie};
+use super::identity::RemoteUser;
+use super::request::{Headers, ProxyRequest};
+use crate::ask::{Context, Outcome, Question, Stop};
+use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, name_in_trail};
+use crate::mutants::{self, Mutant};
+use crate::oauth::site_sign_in_url;
+use crate::state::{AppProtocol, Client, DataKey, SiteFault, SiteOrigin};
+
+/// [`check`] as a question, for the rare request that needs data from peers.
+#[derive(Debug)]
+pub struct Check {
+    /// The app that the proxy's URL names.
+    pub app: String,
+    /// The headers that the proxy sent.
+    pub headers: Headers,
+}
+
+/// The answer to a proxy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The site's cookie admits the request.
+    Session(RemoteUser),
+    /// An app password of the user with this key admits the request. The app must not receive the password.
+    AppPassword(RemoteUser, Arc<str>),
+    /// The browser gets this cookie, and is redirected to this URL of the issuer.
+    SignIn(SiteCookie, String),
+    /// The request has no valid credential, and cannot be redirected.
+    Unauthenticated {
+        /// Whether the response offers Basic authentication. A browser would prompt for it.
+        has_challenge: bool,
+    },
+    /// An app password was rejected.
+    WrongPassword {
+        /// The user as the audit log may name them.
+        user: String,
+        /// The reason, for the audit log.
+        denial: AppPasswordDenial,
+    },
+    /// The request is refused for this reason.
+    Refused(CheckResult),
+}
+
+/// The outcomes that `Symbolon-Result` and the metrics name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckResult {
+    /// See [`Verdict::Session`].
+    Session,
+    /// See [`Verdict::AppPassword`].
+    AppPassword,
+    /// See [`Verdict::SignIn`].
+    SignIn,
+    /// See [`Verdict::Unauthenticated`].
+    Unauthenticated,
+    /// See [`Verdict::WrongPassword`].
+    WrongPassword,
+    /// The user may not use the app.
+    Denied,
+    /// A page of another origin writes, or opens a WebSocket.
+    CrossOrigin,
+    /// The request already has an identity header.
+    ForgedHeader,
+    /// No forward auth app has the ID.
+    UnknownApp,
+    /// The forwarded origin does not belong to the app.
+    WrongSite,
+    /// Several apps have the forwarded origin.
+    OriginConflict,
+    /// A header is missing, repeated or malformed.
+    BadRequest,
+    /// This node may be stale.
+    Unavailable,
+}
+
+impl CheckResult {
+    /// The stable names, in the order of the variants.
+    pub const NAMES: [&str; 13] = [
+        "session",
+        "app_password",
+        "sign_in",
+        "unauthenticated",
+        "wrong_password",
+        "denied",
+        "cross_origin",
+        "forged_header",
+        "unknown_app",
+        "wrong_site",
+        "origin_conflict",
+        "bad_request",
+        "unavailable",
+    ];
+
+    /// The stable name.
+    pub fn name(self) -> &'static str {
+        CheckResult::NAMES[self as usize]
+    }
+}
+
+impl From<SiteFault> for CheckResult {
+    fn from(fault: SiteFault) -> CheckResult {
+        match fault {
+            SiteFault::Unregistered => CheckResult::WrongSite,
+            SiteFault::Contested => CheckResult::OriginConflict,
+        }
+    }
+}
+
+impl Verdict {
+    /// The outcome without its details.
+    pub fn result(&self) -> CheckResult {
+        match self {
+            Verdict::Session(_) => CheckResult::Session,
+            Verdict::AppPassword(..) => CheckResult::AppPassword,
+            Verdict::SignIn(..) => CheckResult::SignIn,
+            Verdict::Unauthenticated { .. } => CheckResult::Unauthenticated,
+            Verdict::WrongPassword { .. } => CheckResult::WrongPassword,
+            Verdict::Refused(result) => *result,
+        }
+    }
+}
+
+impl Question for Check {
+    type Answer = Verdict;
+
+    const NAME: &'static str = "forward_auth_check";
+
+    fn subject(&self) -> String {
+        self.app.clone()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Verdict> {
+        check(on, &Admissions::default(), &self.app, self.headers.iter())
+    }
+}
+
+/// Decides whether the proxy may forward a request to an app. The names of the headers are lowercase, and
+/// `admissions` belongs to the view in `on`.
+pub fn check<'a>(
+    on: &Context<'_>,
+    admissions: &Admissions,
+    app: &str,
+    headers: impl Iterator<Item = (&'a str, &'a [u8])>,
+) -> Outcome<Verdict> {
+    let request = ProxyRequest::read(headers).filter(|request| request.method.is_some() && request.uri.is_some());
+    let Some(request) = &request else { return Outcome::answer(Verdict::Refused(CheckResult::BadRequest)) };
+    let (site, client) = match site_of_app(on, app, request) {
+        Ok(found) => found,
+        Err(stop) => return stop.outcome(Verdict::Refused),
+    };
+    if request.has_identity_header && !mutants::on(Mutant::ForgedHeaderAdmitted) {
+        return Outcome::answer(Verdict::Refused(CheckResult::ForgedHeader));
+    }
+    // This also applies to app passwords, because browsers cache Basic credentials.
+    if request.is_cross_origin_write(&site) && !mutants::on(Mutant::CrossOriginWriteAdmitted) {
+        return Outcome::answer(Verdict::Refused(CheckResult::CrossOrigin));
+    }
+    if let Some((user, password)) = request.app_password() {
+        return Outcome::answer(by_password(on, app, client, &user, &password));
+    }
+    match by_cookie(on, admissions, (app, client), &site, request) {
+        Ok(user) => Outcome::answer(Verdict::Session(user)),
+        Err(stop) => stop.outcome(|fault| match fault {
+            // The issuer explains a denial, and records it.
+            _ if request.is_navigation() => {
+                let (cookie, state) = cookies::begin(on, request, &site);
+                Verdict::SignIn(cookie, site_sign_in_url(&on.state.config.issuer, app, &site, &state))
+            }
+            SiteSessionFault::Denied => Verdict::Refused(CheckResult::Denied),
+            SiteSessionFault::Invalid => Verdict::Unauthenticated { has_challenge: !request.is_from_browser() },
+        }),
+    }
+}
+
+/// The forwarded origin, if this node is up to date and the origin belongs to the app.
+pub(super) fn site_of_app<'a>(
+    on: &Context<'a>,
+    app: &str,
+    request: &ProxyRequest<'_>,
+) -> Result<(SiteOrigin, &'a Client), Stop<CheckResult>> {
+    let (view, site) = (on.state, current_site(on, request)?);
+    let missing = |result| Stop::Missing(view.newer(DataKey::Client(app.to_owned())), result);
+    let client = view.app_using(AppProtocol::ForwardAuth, app).ok_or_else(|| missing(CheckResult::UnknownApp))?;
+    match view.app_at_site(&site) {
+        Ok(owner) if owner == app => Ok((site, client)),
+        // A client chooses the host, so this refusal asks no peers.
+        Ok(_) => Err(CheckResult::WrongSite.into()),
+        Err(fault) => Err(CheckResult::from(fault).into()),
+    }
+}
+
+/// The forwarded origin, if this node is up to date.
+pub(super) fn current_site(on: &Context<'_>, request: &ProxyRequest<'_>) -> Result<SiteOrigin, CheckResult> {
+    if !on.state.is_caught_up || on.state.is_recovering() {
+        return Err(CheckResult::Unavailable);
+    }
+    request.site().ok_or(CheckResult::BadRequest)
+}
+
+/// The user in the site's cookie, if they may use the app.
+pub(super) fn by_cookie(
+    on: &Context<'_>,
+    admissions: &Admissions,
+    (app, client): (&str, &Client),
+    site: &SiteOrigin,
+    request: &ProxyRequest<'_>,
+) -> Result<RemoteUser, Stop<SiteSessionFault>> {
+    let cookie = cookies::session(request, site).ok_or(SiteSessionFault::Invalid)?;
+    let opened = SiteSession::open(on, SiteBinding { app, site, state: None }, cookie)?;
+    let user = match admissions.get(app, &opened.session) {
+        Some(user) => user,
+        None => {
+            opened.may_use(on, app)?;
+            let user =
+                RemoteUser::of(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
+            admissions.insert(app, &opened.session, &user);
+            user
+        }
+    };
+    opened.check_access(on.state, app)?;
+    Ok(user)
+}
+
+fn by_password(on: &Context<'_>, app: &str, client: &Client, typed: &str, password: &str) -> Verdict {
+    let admitted = on.state.check_app_password(app, typed, password, on.now.wall).and_then(|key| {
+        Ok(Verdict::AppPassword(RemoteUser::of(on.state, app, client, &key).ok_or(AppPasswordDenial::Wrong)?, key))
+    });
+    admitted.unwrap_or_else(|denial| match denial {
+        AppPasswordDenial::NotReady => Verdict::Refused(CheckResult::Unavailable),
+        denial => Verdict::WrongPassword { user: name_in_trail(on.state, typed), denial },
+    })
+}

@@ -1,0 +1,121 @@
+//! The cookies on a protected site: the one with the session, and one for each sign-in that is in progress.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
+use sha2::{Digest, Sha256};
+
+use super::request::ProxyRequest;
+use crate::ask::Context;
+use crate::config::{MAX_PENDING_COOKIE_BYTES, MAX_RETURN_PATH_BYTES};
+use crate::state::SiteOrigin;
+
+const PENDING_MAX_AGE_S: u64 = 3600;
+/// Only shorter paths get a cookie of their own, because tabs that open at once cannot see each other's cookies.
+const MAX_SHORT_PATH_BYTES: usize = 512;
+/// The characters of the state that make the name of a pending cookie unique.
+const ID_CHARS: usize = 8;
+/// The end of the name of the cookie that all other sign-ins share.
+const SHARED_ID: &str = "last";
+/// The bytes that a `Location` header cannot contain, besides those that are not ASCII.
+const ESCAPED: &AsciiSet = &CONTROLS.add(b' ');
+
+/// A cookie that a response sets on a site. It is host-only, `HttpOnly` and `SameSite=Lax`.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SiteCookie {
+    /// The name.
+    pub name: String,
+    /// The value, in base64url and dots.
+    pub value: String,
+    /// The lifetime. Zero deletes the cookie, and `None` ends it with the browser.
+    pub max_age_s: Option<u64>,
+    /// Whether the cookie needs the `Secure` attribute.
+    pub is_secure: bool,
+}
+
+impl SiteCookie {
+    fn new(site: &SiteOrigin, name: String, value: String, max_age_s: Option<u64>) -> SiteCookie {
+        SiteCookie { name, value, max_age_s, is_secure: site.is_secure() }
+    }
+
+    /// The cookie with the session.
+    pub(super) fn session(site: &SiteOrigin, value: String, max_age_s: Option<u64>) -> SiteCookie {
+        SiteCookie::new(site, session_name(site).into_owned(), value, max_age_s)
+    }
+}
+
+impl fmt::Debug for SiteCookie {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SiteCookie").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+/// Browsers share cookies between the ports of a host, so each port has its own name.
+fn session_name(site: &SiteOrigin) -> Cow<'static, str> {
+    let name = if site.is_secure() { "__Host-symbolon_site" } else { "symbolon_site" };
+    site.port().map_or(name.into(), |port| [name, "_", port].concat().into())
+}
+
+fn pending_prefix(site: &SiteOrigin) -> &'static str {
+    if site.is_secure() { "__Host-symbolon_return_" } else { "symbolon_return_" }
+}
+
+/// The value of the cookie with the session.
+pub(super) fn session<'a>(request: &ProxyRequest<'a>, site: &SiteOrigin) -> Option<&'a [u8]> {
+    let wanted = session_name(site);
+    request.cookies().find(|(name, _)| *name == wanted.as_bytes()).map(|(_, value)| value)
+}
+
+/// A sign-in that is in progress. Its cookie has a secret, a dot, and the requested path in base64url.
+pub(super) struct Pending {
+    /// The path and query to return to.
+    pub path: String,
+    /// Deletes the cookie.
+    pub deletion: SiteCookie,
+}
+
+/// Starts a sign-in. Returns its cookie, and the state that binds a code to that cookie.
+pub(super) fn begin(on: &Context<'_>, request: &ProxyRequest<'_>, site: &SiteOrigin) -> (SiteCookie, String) {
+    // The browser returns with GET, which the target of a form may not accept.
+    let path = return_path(if request.is_read() { request.uri } else { request.referring_path(site) });
+    let secret = URL_SAFE_NO_PAD.encode(*on.crypto.bytes::<16>());
+    let (state, prefix) = (state_of(secret.as_bytes()), pending_prefix(site));
+    let value = format!("{secret}.{}", URL_SAFE_NO_PAD.encode(&path));
+    // Proxies reject large `Cookie` headers, so abandoned sign-ins must not accumulate.
+    let pending = request.cookies().filter(|(name, _)| name.starts_with(prefix.as_bytes()));
+    let own = pending.filter(|(name, _)| name[prefix.len()..] != *SHARED_ID.as_bytes());
+    let used: usize = own.map(|(name, value)| name.len() + value.len()).sum();
+    let fits = used + prefix.len() + ID_CHARS + value.len() <= MAX_PENDING_COOKIE_BYTES;
+    let id = if fits && path.len() <= MAX_SHORT_PATH_BYTES { &state[..ID_CHARS] } else { SHARED_ID };
+    (SiteCookie::new(site, [prefix, id].concat(), value, Some(PENDING_MAX_AGE_S)), state)
+}
+
+/// The sign-in with this state, if the browser has its secret.
+pub(super) fn pending(request: &ProxyRequest<'_>, site: &SiteOrigin, state: &str) -> Option<Pending> {
+    let prefix = pending_prefix(site);
+    request.cookies().find_map(|(name, value)| {
+        let id = name.strip_prefix(prefix.as_bytes())?;
+        let (secret, path) = str::from_utf8(value).ok()?.split_once('.')?;
+        let own = state.get(..ID_CHARS).filter(|_| state_of(secret.as_bytes()) == state)?;
+        let id = [own, SHARED_ID].into_iter().find(|known| known.as_bytes() == id)?;
+        let path = return_path(URL_SAFE_NO_PAD.decode(path).ok().as_deref());
+        Some(Pending { path, deletion: SiteCookie::new(site, [prefix, id].concat(), String::new(), Some(0)) })
+    })
+}
+
+fn state_of(secret: &[u8]) -> String {
+    URL_SAFE_NO_PAD.encode(Sha256::digest(secret))
+}
+
+/// A path that can be appended to the site's origin without changing it. One that is too long loses its query.
+fn return_path(requested: Option<&[u8]>) -> String {
+    let requested = requested.filter(|path| path.starts_with(b"/") && !path.starts_with(b"/.symbolon/"));
+    let whole = requested.unwrap_or(b"/");
+    let without_query = whole.split(|byte| *byte == b'?').next().unwrap_or(whole);
+    let short = [whole, without_query].into_iter().filter(|path| path.len() <= MAX_RETURN_PATH_BYTES);
+    let mut encoded = short.map(|path| percent_encode(path, ESCAPED).to_string());
+    encoded.find(|path| path.len() <= MAX_RETURN_PATH_BYTES).unwrap_or_else(|| "/".to_owned())
+}

@@ -1,0 +1,157 @@
+//! The requests under a site's `/.symbolon/` path, which complete a sign-in and sign the user out.
+
+use std::fmt;
+
+use zeroize::Zeroizing;
+
+use super::admissions::Admissions;
+use super::check::{CheckResult, by_cookie, current_site, site_of_app};
+use super::cookies::{self, SiteCookie};
+use super::request::{Headers, ProxyRequest};
+use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
+use crate::login::{Session, SiteBinding, SiteSession};
+use crate::oauth::Form;
+use crate::state::{AppLine, KnownCutoffs, SiteOrigin, list_of, listed_until};
+
+/// Exchanges a code for the site's cookie.
+pub struct Callback {
+    /// The request's query.
+    pub query: Zeroizing<String>,
+    /// The headers that the proxy sent.
+    pub headers: Headers,
+}
+
+/// Where the browser goes after a [`Callback`].
+#[derive(Debug)]
+pub enum CallbackResult {
+    /// The browser continues at a URL of the site.
+    Continue {
+        /// The URL.
+        location: String,
+        /// The cookies to set and delete.
+        cookies: Vec<SiteCookie>,
+        /// Records the sign-in. `None` if the browser was already signed in.
+        listing: Option<Box<ListSite>>,
+    },
+    /// The code is invalid, or belongs to another browser. Starting again automatically would loop in a browser that
+    /// blocks cookies, so the user gets a page with a link to this site.
+    Failed(SiteOrigin),
+}
+
+/// Adds an app to the user's list of sessions, and so writes the audit entry of the sign-in.
+#[derive(Debug)]
+pub struct ListSite {
+    app: String,
+    admitted: SiteSession,
+}
+
+/// Finds the session that a request to a site's sign-out path ends.
+#[derive(Debug)]
+pub struct SignOutAtSite {
+    /// The headers that the proxy sent.
+    pub headers: Headers,
+}
+
+/// The answer to [`SignOutAtSite`].
+#[derive(Debug)]
+pub enum SiteSignOut {
+    /// This session ends, and the response deletes the site's cookie.
+    End(Box<Session>, SiteCookie),
+    /// The issuer asks the user, because another site may have sent the request, or it has no valid cookie.
+    Confirm,
+}
+
+impl Decision for Callback {
+    type Value = CallbackResult;
+    type Fault = CheckResult;
+
+    const NAME: &'static str = "forward_auth_callback";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<CallbackResult, CheckResult> {
+        let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
+        let form = Form::parse(self.query.as_bytes()).map_err(|_| CheckResult::BadRequest)?;
+        let field = |name| form.get(name).ok_or(CheckResult::BadRequest);
+        let (app, state, code) = (field("client_id")?, field("state")?, field("code")?);
+        let (site, client) = site_of_app(on, app, &request)?;
+        let pending = cookies::pending(&request, &site, state);
+        let path = pending.as_ref().map_or("/", |pending| pending.path.as_str());
+        let location = format!("{site}{path}");
+        let mut cookies: Vec<SiteCookie> = pending.map(|pending| pending.deletion).into_iter().collect();
+
+        let binding = SiteBinding { app, site: &site, state: Some(state) };
+        let redeemed = (!cookies.is_empty()).then(|| {
+            let admitted = SiteSession::open(on, binding, code.as_bytes())?;
+            admitted.may_use(on, app)?;
+            admitted.check_access(on.state, app).map(|()| admitted)
+        });
+        let admitted = match redeemed {
+            Some(Ok(admitted)) => admitted,
+            Some(Err(Stop::Missing(wanted, _))) if !on.known.is_nowhere(&wanted) => {
+                return Err(Stop::Missing(wanted, CheckResult::Unavailable));
+            }
+            // Another tab has signed in, or the user went back in the browser's history.
+            _ if by_cookie(on, &Admissions::default(), (app, client), &site, &request).is_ok() => {
+                return Ok((CallbackResult::Continue { location, cookies, listing: None }, Vec::new()));
+            }
+            _ => return Ok((CallbackResult::Failed(site), Vec::new())),
+        };
+        let value = admitted.seal(on, SiteBinding { state: None, ..binding }).ok_or(CheckResult::Unavailable)?;
+        let left_s = admitted.session.expires.seconds().saturating_sub(on.now.wall.seconds());
+        cookies.insert(0, SiteCookie::session(&site, value, admitted.session.stays.then_some(left_s)));
+        let listing = Some(Box::new(ListSite { app: app.to_owned(), admitted }));
+        Ok((CallbackResult::Continue { location, cookies, listing }, Vec::new()))
+    }
+}
+
+impl fmt::Debug for Callback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Callback")
+    }
+}
+
+impl ListSite {
+    /// The key of the user who signed in.
+    pub fn user(&self) -> &str {
+        &self.admitted.session.user
+    }
+}
+
+impl Question for ListSite {
+    type Answer = ();
+
+    const NAME: &'static str = "forward_auth";
+
+    fn subject(&self) -> String {
+        self.app.clone()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<()> {
+        let SiteSession { session, app_cutoffs, .. } = &self.admitted;
+        let line = AppLine { client: &self.app, sid: session.sid, is_device: false, stays_connected: false };
+        let known = KnownCutoffs([&session.known.0[..], &app_cutoffs.0].concat());
+        let (entry, value) = (list_of(session.sub), line.write(on.now.wall, session.expires, &known));
+        let change = Change::Enter { entry, value, expiry: listed_until(session.expires), owner: None };
+        Outcome::Done { answer: (), changes: vec![change] }
+    }
+}
+
+impl Decision for SignOutAtSite {
+    type Value = SiteSignOut;
+    type Fault = CheckResult;
+
+    const NAME: &'static str = "sign_out";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<SiteSignOut, CheckResult> {
+        let request = ProxyRequest::read(self.headers.iter()).ok_or(CheckResult::BadRequest)?;
+        let site = current_site(on, &request)?;
+        let cookie = cookies::session(&request, &site).filter(|_| request.is_deliberate(&site));
+        let opened = cookie.zip(on.state.app_at_site(&site).ok()).and_then(|(cookie, app)| {
+            SiteSession::open(on, SiteBinding { app, site: &site, state: None }, cookie).ok()
+        });
+        let deletion = SiteCookie::session(&site, String::new(), Some(0));
+        Ok((
+            opened.map_or(SiteSignOut::Confirm, |opened| SiteSignOut::End(Box::new(opened.session), deletion)),
+            Vec::new(),
+        ))
+    }
+}

@@ -1,0 +1,194 @@
+//! A browser session as one protected site sees it. The same data is the code that carries the session from the issuer
+//! to the site, and then the site's cookie. Like the session cookie it is only encrypted, so opening it needs no
+//! signature check. The app and the origin are authenticated with it, so it opens nowhere else.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use minicbor::{Decode, Encode};
+
+use super::session::{self, MAX_COOKIE_CHARS, Session, amr};
+use crate::ask::{Context, Stop};
+use crate::codec;
+use crate::config::SITE_CODE_TTL;
+use crate::mutants::{self, Mutant};
+use crate::state::{DataKey, DenialReason, KnownCutoffs, SiteOrigin, Sub, Subject, View, WrappingKeyId};
+use crate::time::Wall;
+
+/// The first byte, which is authenticated. The key is that of session cookies, which begin with a small version number.
+const COOKIE_TAG: u8 = b'S';
+const CODE_TAG: u8 = b'C';
+const HEAD_BYTES: usize = 17;
+
+/// The place for which a [`SiteSession`] is sealed.
+#[derive(Clone, Copy)]
+pub(crate) struct SiteBinding<'a> {
+    pub app: &'a str,
+    pub site: &'a SiteOrigin,
+    /// For a code, the hash of the browser's secret. `None` for the cookie.
+    pub state: Option<&'a str>,
+}
+
+/// A session that was admitted to an app.
+#[derive(Clone, Debug)]
+pub(crate) struct SiteSession {
+    /// Its `amr` is reduced to `mfa` or nothing.
+    pub session: Session,
+    /// The known cutoffs of the app, and of the app's access to the user.
+    pub app_cutoffs: KnownCutoffs,
+    /// When the code was issued.
+    pub issued: Wall,
+}
+
+/// Why a code or a cookie does not open a site.
+pub(crate) enum SiteSessionFault {
+    /// It is not genuine, or has ended.
+    Invalid,
+    /// The session is valid, but its user may not use the app.
+    Denied,
+}
+
+#[derive(Encode, Decode)]
+struct Encoded<'a> {
+    #[n(0)]
+    #[cbor(with = "minicbor::bytes")]
+    sid: [u8; 16],
+    #[b(1)]
+    user: &'a str,
+    #[n(2)]
+    sub: Sub,
+    #[n(3)]
+    authenticated: Wall,
+    #[n(4)]
+    expires: Wall,
+    #[n(5)]
+    issued: Wall,
+    #[n(6)]
+    is_mfa: bool,
+    #[n(7)]
+    stays: bool,
+    /// Both lists of cutoffs are absent while they are empty, which is the normal case.
+    #[b(8)]
+    cutoffs: Option<&'a str>,
+    #[b(9)]
+    app_cutoffs: Option<&'a str>,
+}
+
+impl SiteBinding<'_> {
+    fn tag(&self) -> u8 {
+        if self.state.is_some() { CODE_TAG } else { COOKIE_TAG }
+    }
+
+    /// The head has a fixed length, and no other part but the last can contain a zero byte.
+    fn aad(&self, head: &[u8], view: &View) -> Vec<u8> {
+        let site = if mutants::on(Mutant::SiteCookieOpensOtherHost) { "" } else { self.site.as_str() };
+        let state = self.state.filter(|_| !mutants::on(Mutant::SiteCodeUnbound)).unwrap_or_default();
+        [head, view.config.cluster.as_bytes(), self.app.as_bytes(), site.as_bytes(), state.as_bytes()].join(&0)
+    }
+}
+
+fn app_subjects<'a>(user: &'a str, app: &'a str) -> [Subject<'a>; 2] {
+    [Subject::Client(app), Subject::Access { user, client: app }]
+}
+
+impl SiteSession {
+    /// The caller has checked that the session may use the app.
+    pub fn new(on: &Context<'_>, session: Session, app: &str) -> SiteSession {
+        SiteSession { app_cutoffs: on.state.cutoffs(&app_subjects(&session.user, app)), session, issued: on.now.wall }
+    }
+
+    /// The code or cookie. `None` while there is no wrapping key.
+    pub fn seal(&self, on: &Context<'_>, binding: SiteBinding<'_>) -> Option<String> {
+        let (key, session) = (on.state.wrapping.sealing()?, &self.session);
+        let [cutoffs, app_cutoffs] =
+            [&session.known, &self.app_cutoffs].map(|known| (!known.is_empty()).then(|| known.to_text()));
+        let plaintext = codec::bytes_of(&Encoded {
+            sid: session.sid,
+            user: &session.user,
+            sub: session.sub,
+            authenticated: session.authenticated,
+            expires: session.expires,
+            issued: self.issued,
+            is_mfa: session.is_mfa(),
+            stays: session.stays,
+            cutoffs: cutoffs.as_deref(),
+            app_cutoffs: app_cutoffs.as_deref(),
+        });
+        let (head, nonce) = ([&[binding.tag()], &key.id.0[..]].concat(), *on.crypto.bytes::<12>());
+        let sealed = on.crypto.aead.seal(key.session(), &nonce, &binding.aad(&head, on.state), &plaintext);
+        Some(URL_SAFE_NO_PAD.encode([&head[..], &nonce, &sealed].concat()))
+            .filter(|text| text.len() <= MAX_COOKIE_CHARS)
+    }
+
+    /// Decrypts a code or cookie, and checks that its session has not ended.
+    pub fn open(
+        on: &Context<'_>,
+        binding: SiteBinding<'_>,
+        text: &[u8],
+    ) -> Result<SiteSession, Stop<SiteSessionFault>> {
+        let (view, invalid) = (on.state, || SiteSessionFault::Invalid);
+        let bytes = (text.len() <= MAX_COOKIE_CHARS).then(|| URL_SAFE_NO_PAD.decode(text).ok());
+        let bytes = bytes.flatten().ok_or_else(invalid)?;
+        let (head, rest) = bytes.split_first_chunk::<HEAD_BYTES>().ok_or_else(invalid)?;
+        let (nonce, sealed) = rest.split_first_chunk().filter(|_| head[0] == binding.tag()).ok_or_else(invalid)?;
+        let id = WrappingKeyId(std::array::from_fn(|at| head[1 + at]));
+        let Some(key) = view.wrapping.get(id) else {
+            return Err(match view.wrapping_keys().any(|(known, _)| known == id) {
+                true => Stop::Missing(view.newer(DataKey::WrappingKey(id)), invalid()),
+                false => invalid().into(),
+            });
+        };
+        let plaintext = on.crypto.aead.open(key.session(), nonce, &binding.aad(head, view), sealed);
+        let opened = plaintext.and_then(|plaintext| SiteSession::decode(&plaintext)).ok_or_else(invalid)?;
+        let has_ended = session::flaw(view, &opened.session, on.now.wall).is_some()
+            && !mutants::on(Mutant::SiteCookieOutlivesSession);
+        let is_late = binding.state.is_some() && !opened.is_recent(on) && !mutants::on(Mutant::SiteCodeNeverExpires);
+        if has_ended || is_late { Err(invalid().into()) } else { Ok(opened) }
+    }
+
+    fn decode(plaintext: &[u8]) -> Option<SiteSession> {
+        let encoded: Encoded<'_> = minicbor::decode(plaintext).ok()?;
+        let cutoffs = |text: Option<&str>| text.map_or(Some(KnownCutoffs::default()), KnownCutoffs::parse);
+        let session = Session {
+            sid: encoded.sid,
+            user: encoded.user.to_owned(),
+            sub: encoded.sub,
+            authenticated: encoded.authenticated,
+            expires: encoded.expires,
+            known: cutoffs(encoded.cutoffs)?,
+            amr: encoded.is_mfa.then(|| amr::SEVERAL.to_owned()).into_iter().collect(),
+            in_browser: true,
+            stays: encoded.stays,
+            began: encoded.authenticated,
+            earlier_sign_ins: Vec::new(),
+        };
+        Some(SiteSession { session, app_cutoffs: cutoffs(encoded.app_cutoffs)?, issued: encoded.issued })
+    }
+
+    fn is_recent(&self, on: &Context<'_>) -> bool {
+        !on.state.has_expired(self.issued.after(SITE_CODE_TTL), on.now.wall)
+    }
+
+    /// Checks that the user of an opened session may use the app now. Peers are asked only just after the sign-in,
+    /// when the issuing node may have had newer data, so that a script which keeps polling causes no lookups.
+    pub fn may_use(&self, on: &Context<'_>, app: &str) -> Result<(), Stop<SiteSessionFault>> {
+        let (view, user) = (on.state, self.session.user.as_str());
+        let verdict = match self.session.may_use(view, app) {
+            _ if view.get::<Sub>(user) != Some(&self.session.sub) => Err(SiteSessionFault::Invalid),
+            Err(DenialReason::Unknown | DenialReason::Disabled) => Err(SiteSessionFault::Invalid),
+            Err(_) if !mutants::on(Mutant::SiteRuleUnchecked) => Err(SiteSessionFault::Denied),
+            Ok(()) | Err(_) => Ok(()),
+        };
+        verdict.map_err(|fault| match self.is_recent(on) {
+            true => Stop::Missing(view.newer_use(user, app), fault),
+            false => fault.into(),
+        })
+    }
+
+    /// Checks that the app's access has not been revoked since the sign-in, as by a denial or the app's deletion.
+    pub fn check_access(&self, view: &View, app: &str) -> Result<(), Stop<SiteSessionFault>> {
+        let user = self.session.user.as_str();
+        let is_revoked =
+            view.voids(&app_subjects(user, app), &self.app_cutoffs) && !mutants::on(Mutant::SiteCookieOutlivesDenial);
+        if is_revoked { Err(SiteSessionFault::Invalid.into()) } else { Ok(()) }
+    }
+}

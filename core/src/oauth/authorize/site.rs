@@ -1,0 +1,98 @@
+//! Sign-in for a site that forward auth protects. It uses the authorization endpoint with its own response type, so
+//! every sign-in method and the page for denied users work as they do for OpenID Connect apps.
+
+use zeroize::Zeroizing;
+
+use super::redirect::UNKNOWN_CLIENT;
+use super::{AccessDenied, App, Authorization, broken};
+use crate::ask::{Context, Outcome, Question, Stop};
+use crate::login::{OpenSession, Session, SessionFault, SiteBinding, SiteSession};
+use crate::oauth::Form;
+use crate::state::{AppProtocol, Client, DataKey, SiteOrigin};
+
+const RESPONSE_TYPE: &str = "response_type=forward_auth";
+/// The length of a SHA-256 hash in base64url.
+const STATE_CHARS: usize = 43;
+
+/// The path on a protected site to which the browser returns with a code.
+const CALLBACK_PATH: &str = "/.symbolon/callback";
+
+/// Whether the query of an authorization request comes from a protected site.
+pub(super) fn is_request(query: &str) -> bool {
+    query.split('&').any(|pair| pair == RESPONSE_TYPE)
+}
+
+/// The URL at which a browser signs in for a site. `state` is the hash of the secret in the browser's cookie.
+pub(crate) fn site_sign_in_url(issuer: &str, app: &str, site: &SiteOrigin, state: &str) -> String {
+    let query = encoded([("client_id", app), ("site", site.as_str()), ("state", state)]);
+    format!("{}/authorize?{RESPONSE_TYPE}&{query}", issuer.trim_end_matches('/'))
+}
+
+fn encoded(pairs: [(&str, &str); 3]) -> String {
+    serde_urlencoded::to_string(pairs).expect("pairs of strings make a query")
+}
+
+struct SiteRequest<'a> {
+    query: &'a str,
+    id: &'a str,
+    client: &'a Client,
+    site: SiteOrigin,
+    state: &'a str,
+}
+
+/// Answers a request for which [`is_request`] is true.
+pub(super) fn authorize(
+    on: &Context<'_>,
+    query: &str,
+    cookie: Option<Zeroizing<String>>,
+) -> Result<Outcome<Authorization>, Stop<Box<Authorization>>> {
+    let malformed = || broken(None, "the authorization request URL is malformed", query);
+    let form = Form::parse(query.as_bytes()).map_err(|_| malformed())?;
+    let (id, site) = form.get("client_id").zip(form.get("site").and_then(SiteOrigin::parse)).ok_or_else(malformed)?;
+    let state = form.get("state").filter(|state| state.len() == STATE_CHARS).ok_or_else(malformed)?;
+    let missing = |answer| Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer);
+    let client = on.state.app_using(AppProtocol::ForwardAuth, id);
+    let client = client.ok_or_else(|| missing(broken(None, UNKNOWN_CLIENT, id)))?;
+    if on.state.app_at_site(&site) != Ok(id) {
+        return Err(missing(broken(
+            Some(&client.name),
+            "the site is not an origin of this app alone",
+            site.as_str(),
+        )));
+    }
+    let request = SiteRequest { query, id, client, site, state };
+    let sign_in = || Authorization::SignIn { app: request.app(), request: query.to_owned(), hint: None };
+    let Some(cookie) = cookie else { return Ok(Outcome::answer(sign_in())) };
+    Ok(match (OpenSession { cookie }).decide(on) {
+        Outcome::Done { answer: Ok(session), .. } => request.answer(on, session),
+        Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
+            Outcome::answer(Authorization::NotNow("this node is still starting"))
+        }
+        other => other.map(|_| sign_in()),
+    })
+}
+
+impl SiteRequest<'_> {
+    fn app(&self) -> App {
+        let Client { name, policy_uri, tos_uri, logo_uri, .. } = self.client.clone();
+        App { id: self.id.to_owned(), name, policy_uri, tos_uri, logo_uri, is_protected: true }
+    }
+
+    fn answer(&self, on: &Context<'_>, session: Session) -> Outcome<Authorization> {
+        let SiteRequest { query, id, ref site, state, .. } = *self;
+        if let Err(why) = session.may_use(on.state, id) {
+            let wanted = on.state.newer_use(&session.user, id);
+            let (request, back) = (query.to_owned(), query.to_owned());
+            let denied = AccessDenied { app: self.app(), user: session.user, why, request, back };
+            return Outcome::Missing(wanted, Authorization::Barred(Box::new(denied)));
+        }
+        let code = SiteSession::new(on, session, id).seal(on, SiteBinding { app: id, site, state: Some(state) });
+        Outcome::answer(match code.filter(|_| on.state.readiness.is_ready() && on.state.trusts(on.now)) {
+            Some(code) => {
+                let query = encoded([("client_id", id), ("state", state), ("code", code.as_str())]);
+                Authorization::Back(format!("{site}{CALLBACK_PATH}?{query}"))
+            }
+            None => Authorization::NotNow("this node is not ready"),
+        })
+    }
+}
