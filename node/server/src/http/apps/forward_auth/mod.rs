@@ -1,16 +1,35 @@
 //! The HTTP interface for forward auth apps.
 
+mod check;
+mod response;
+mod site;
+
+use symbolon_core::ask::WriteConcern;
 use symbolon_core::state::{Client, View};
 
+pub(in crate::http) use self::check::{Checks, check, is_check};
 use crate::http::App;
-use crate::http::middleware::routing::Routes;
+use crate::http::middleware::read::soon;
+use crate::http::middleware::routing::{Routes, get};
 use crate::recipes::Values;
 
+/// The check endpoints are not routed: see [`check`].
 pub(super) fn routes() -> Routes {
     Routes::new()
+        .route("/.symbolon/callback", get(site::callback))
+        .route("/.symbolon/logout", get(site::logout).post(site::logout))
+        .route("/ui/sign-in/expired", get(site::expired))
 }
 
 /// The values for an app's settings that only a node knows. See [`super::facts`].
 pub(super) fn facts(_app: &App, _view: &View, _id: &str, _client: &Client) -> Values {
     Values::new()
+}
+
+impl App {
+    /// The browser's next request after a sign-out may be checked by any node, so where sites are protected, a sign-out
+    /// waits briefly for the reachable peers.
+    pub(in crate::http) fn sign_out_concern(&self) -> Option<WriteConcern> {
+        self.handle.view().protects_sites().then(soon)
+    }
 }

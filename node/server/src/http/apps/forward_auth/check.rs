@@ -1,0 +1,136 @@
+//! The check endpoints, which a proxy calls for every request to a protected site.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock, Weak};
+
+use arc_swap::{ArcSwap, Guard};
+use axum::extract::ConnectInfo;
+use axum::response::Response;
+use hyper::header::COOKIE;
+use hyper::http::request::Parts;
+use metrics::Counter;
+use symbolon_core::apps::forward_auth::{self, Admissions, Check, CheckPath, CheckResult, Verdict};
+use symbolon_core::ask::{Actor, Context, Known, Outcome, Question};
+use symbolon_core::login::{AppPasswordDenial, LogIn};
+use symbolon_core::oauth::Authorize;
+use symbolon_core::state::{AppProtocol, Client, View};
+
+use super::response;
+use crate::http::App;
+use crate::http::middleware::limit::{LimitKey, Limiter};
+
+/// A client repeats its request until it is fixed, so each kind of audit or log entry is written once in this time.
+const REPEAT_MS: u64 = 3_600_000;
+
+/// The state that checks share.
+pub(in crate::http) struct Checks {
+    /// The weak reference keeps another view from getting the same address.
+    admissions: ArcSwap<(Weak<View>, Admissions)>,
+    counters: [OnceLock<Counter>; CheckResult::NAMES.len()],
+    /// Limits entries by their kind, app and user.
+    entries: Limiter<(&'static str, String, String)>,
+}
+
+impl Checks {
+    pub(in crate::http) fn new(key: LimitKey) -> Checks {
+        Checks { admissions: ArcSwap::default(), counters: Default::default(), entries: Limiter::new(1, key) }
+    }
+
+    /// The admissions of exactly this view.
+    fn admissions(&self, view: &Arc<View>) -> Guard<Arc<(Weak<View>, Admissions)>> {
+        let latest = self.admissions.load();
+        if std::ptr::eq(latest.0.as_ptr(), Arc::as_ptr(view)) {
+            return latest;
+        }
+        let fresh = Arc::new((Arc::downgrade(view), Admissions::default()));
+        self.admissions.store(fresh.clone());
+        Guard::from_inner(fresh)
+    }
+}
+
+/// Whether a path is that of a check endpoint.
+pub(in crate::http) fn is_check(path: &str) -> bool {
+    CheckPath::parse(path).is_some()
+}
+
+/// Answers a request for which [`is_check`] is true. It bypasses the router, because it accepts every method and must
+/// be cheap. No rate limit applies: all checks come from the proxy's address, and no credential here can be guessed.
+pub(in crate::http) async fn check(app: &App, request: Parts) -> Response {
+    let Some(path) = CheckPath::parse(request.uri.path()) else { return response::refusal(CheckResult::BadRequest) };
+    let headers = || request.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
+    let outcome = {
+        let (view, known) = (app.handle.view(), Known::default());
+        let on = Context { state: &view, known: &known, now: app.clock.now(), crypto: &app.crypto };
+        match forward_auth::check(&on, &app.checks.admissions(&view).1, &path.app, headers()) {
+            Outcome::Done { answer, .. } => Some(answer),
+            Outcome::Missing(..) | Outcome::Work(_) => None,
+        }
+    };
+    let verdict = match outcome {
+        Some(verdict) => verdict,
+        None => {
+            let question = Check { app: path.app.to_string(), headers: request.headers.iter().collect() };
+            let answer = Box::pin(app.ask_replica(caller(&request), question, None)).await;
+            answer.map_or(Verdict::Refused(CheckResult::Unavailable), |(verdict, _)| verdict)
+        }
+    };
+    record(app, &request, &path.app, &verdict);
+    let mut response = response::of_verdict(verdict, path.relays_redirects, &request.headers);
+    let wants_cookies = request.uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "cookies=app"));
+    if wants_cookies && response.status().is_success() {
+        response.headers_mut().extend(response::app_cookies(&request.headers).map(|cookies| (COOKIE, cookies)));
+    }
+    response
+}
+
+fn caller(request: &Parts) -> Actor {
+    let peer = request.extensions.get::<ConnectInfo<SocketAddr>>();
+    Actor::Anonymous(peer.map(|peer| peer.0.ip().to_string()).unwrap_or_default())
+}
+
+/// Counts a check, and writes the audit and log entries that are due.
+fn record(app: &App, request: &Parts, id: &str, verdict: &Verdict) {
+    let result = verdict.result();
+    let counter = || app.meters.count("symbolon_forward_auth_checks_total", [("result", result.name())]);
+    app.checks.counters[result as usize].get_or_init(counter).increment(1);
+    let is_due = |kind, user: &str| {
+        app.checks.entries.allows((kind, id.to_owned(), user.to_owned()), REPEAT_MS, app.clock.now().tick)
+    };
+    if let Verdict::Session(user) | Verdict::AppPassword(user, _) = verdict
+        && user.lacks_groups
+        && is_due("groups", "")
+    {
+        tracing::warn!(
+            app = id,
+            "a user has too many groups for Remote-Groups: list those that the app needs in token_groups"
+        );
+    }
+    match verdict {
+        Verdict::AppPassword(_, user) if is_due(result.name(), user) => {
+            app.note(&Actor::User(user.to_string()), forward_auth::ListSite::NAME, id.to_owned());
+        }
+        Verdict::WrongPassword { user, denial } => match denial {
+            AppPasswordDenial::Denied(why) if is_due(why.name(), user) => {
+                app.note_refusal(&Actor::User(user.clone()), Authorize::NAME, id.to_owned(), why.name());
+            }
+            AppPasswordDenial::Denied(_) => {}
+            _ => {
+                // Invented names share one entry, so that they cannot fill the limiter.
+                let known = if app.handle.view().user(user).is_some() { user.as_str() } else { "" };
+                if is_due(denial.name(), known) {
+                    let why = format!("the app password for {id} is incorrect, expired or revoked");
+                    app.note_refusal(&caller(request), LogIn::NAME, user.clone(), &why);
+                }
+            }
+        },
+        // Only existing apps are logged, for the same reason.
+        Verdict::Refused(CheckResult::WrongSite | CheckResult::OriginConflict | CheckResult::BadRequest)
+            if app.handle.view().get::<Client>(id).is_some_and(|app| app.protocol() == AppProtocol::ForwardAuth)
+                && is_due(result.name(), "") =>
+        {
+            let (host, why) = (request.headers.get("x-forwarded-host"), response::explanation(result));
+            tracing::warn!(app = id, ?host, why, "rejected a forward auth check");
+        }
+        _ => {}
+    }
+}

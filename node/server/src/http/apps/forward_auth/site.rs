@@ -1,0 +1,99 @@
+//! The paths under `/.symbolon/` that a proxy forwards from a protected site, and the page for a failed sign-in.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, RawQuery, State};
+use axum::response::Response;
+use hyper::{HeaderMap, StatusCode};
+use symbolon_core::admin::EndSession;
+use symbolon_core::apps::forward_auth::{
+    Callback, CallbackResult, CheckResult, ListSite, SignOutAtSite, SiteSignOut,
+};
+use symbolon_core::ask::Actor;
+use symbolon_core::oauth::Form;
+use symbolon_core::state::{Client, SiteOrigin};
+use symbolon_core::uri;
+
+use super::response::{redirect, refusal};
+use crate::http::App;
+use crate::http::login::people::stop;
+use crate::http::pages::Pages;
+use crate::runtime::task;
+
+pub(super) async fn callback(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let question = Callback { query: query.unwrap_or_default().into(), headers: headers.iter().collect() };
+    let answer = app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    let count =
+        |outcome| app.meters.count("symbolon_forward_auth_sign_ins_total", [("outcome", outcome)]).increment(1);
+    match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
+        Ok(CallbackResult::Continue { location, cookies, listing }) => {
+            if let Some(listing) = listing {
+                count(crate::telemetry::OK);
+                list(&app, *listing);
+            }
+            redirect(&location, cookies)
+        }
+        Ok(CallbackResult::Failed(site)) => {
+            count("expired");
+            redirect(&at_issuer(&app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])
+        }
+        Err(result) => refusal(result),
+    }
+}
+
+/// The sign-in does not wait for the listing, so it also works while the disk is slow.
+fn list(app: &App, listing: ListSite) {
+    let (handle, actor) = (app.handle.clone(), Actor::User(listing.user().to_owned()));
+    task::spawn(async move {
+        if let Err(unavailable) = handle.ask(actor, listing, None).await {
+            tracing::debug!(%unavailable, "could not add an app to the user's session list");
+        }
+    });
+}
+
+/// Both outcomes lead to the issuer's sign-out page, which deletes the session cookie or asks for confirmation.
+pub(super) async fn logout(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Response {
+    let question = SignOutAtSite { headers: headers.iter().collect() };
+    let answer = app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await;
+    let deletion = match answer.map_or(Err(CheckResult::Unavailable), |(answer, _)| answer) {
+        Ok(SiteSignOut::End(session, deletion)) => {
+            let question = EndSession { sid: session.sid, expires: Some(session.expires) };
+            let ended = app.ask(Actor::User(session.user.clone()), question, app.sign_out_concern()).await;
+            if !matches!(ended, Ok((Ok(()), _))) {
+                return refusal(CheckResult::Unavailable);
+            }
+            app.tell_apps(session.sid);
+            Some(deletion)
+        }
+        Ok(SiteSignOut::Confirm) => None,
+        Err(result) => return refusal(result),
+    };
+    redirect(&at_issuer(&app, "/ui/sign-out"), deletion)
+}
+
+fn at_issuer(app: &App, path: &str) -> String {
+    format!("{}{path}", app.handle.view().config.issuer.trim_end_matches('/'))
+}
+
+/// The page links only to sites that an app protects.
+pub(super) async fn expired(app: Pages, RawQuery(query): RawQuery) -> Response {
+    let (view, text) = (app.handle.view(), &app.text.problem);
+    let form = Form::parse(query.unwrap_or_default().as_bytes()).unwrap_or_default();
+    let site = form.get("site").and_then(SiteOrigin::parse);
+    let client = site.as_ref().and_then(|site| view.get::<Client>(view.app_at_site(site).ok()?));
+    let lead = match site.zip(client) {
+        Some((site, client)) => text.site_expired_lead(format!("{site}/"), &client.name),
+        None => text.failed_lead(app.site().at("/ui/account")),
+    };
+    stop(&app, StatusCode::BAD_REQUEST, text.site_expired(), lead)
+}

@@ -1,0 +1,239 @@
+//! Forward auth over HTTP, as a proxy and a browser see it.
+
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http_body_util::Full;
+use hyper::Request;
+use serde_json::{Value, json};
+use symbolon_core::ask::Actor;
+use symbolon_core::login::{CreateAppPassword, OpenSession};
+
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::{Answer, PATIENCE, World, directory};
+
+const CHECK: &str = "/forward-auth/wiki/check";
+const WIKI: &str = "https://wiki.example";
+const PASSWORD: &str = "tundra violin oboe 47";
+const NAVIGATE: (&str, &str) = ("sec-fetch-mode", "navigate");
+
+/// A node with the app `wiki` for the group `crew`, and its member eva.
+async fn world(issuer: &str) -> World {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", issuer)];
+    let world = World::of(directory(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    world.json("PUT", "/api/admin/groups/crew", Some(json!({}))).await.expect(200);
+    let mut eva = json!({ "username": "eva", "name": "Éva 李", "password": PASSWORD, "groups": ["crew"] });
+    (eva["email"], eva["email_verified"]) = (json!("eva@example.org"), json!(true));
+    world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
+    add_wiki(&world).await;
+    world
+}
+
+async fn add_wiki(world: &World) {
+    let origins = ["Wiki.example/", "http://wiki.example:8080"];
+    let app =
+        json!({ "client_id": "wiki", "client_name": "Wiki", "protect": true, "origins": origins, "for": ["crew"] });
+    world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+}
+
+/// Sends what a proxy would for a page of the wiki. `headers` add to the forwarded headers, or replace them.
+async fn proxy(world: &World, path: &str, cookie: &str, headers: &[(&str, &str)]) -> Answer {
+    let forwarded = [
+        ("x-forwarded-proto", "https"),
+        ("x-forwarded-host", "wiki.example"),
+        ("x-forwarded-method", "GET"),
+        ("x-forwarded-uri", "/page?a=1"),
+        ("cookie", cookie),
+    ];
+    let kept = forwarded.iter().filter(|(name, _)| headers.iter().all(|(other, _)| other != name));
+    let request = kept
+        .chain(headers)
+        .fold(Request::get(path), |request, (name, value)| request.header(*name, value.as_bytes()));
+    world.send(request.body(Full::default()).expect("a request")).await
+}
+
+async fn result(world: &World, cookie: &str, headers: &[(&str, &str)]) -> String {
+    let answer = proxy(world, CHECK, cookie, headers).await;
+    format!("{} {}", answer.status, answer.header("symbolon-result"))
+}
+
+fn cookie(answer: &Answer) -> String {
+    answer.header("set-cookie").split(';').next().expect("a pair").to_owned()
+}
+
+fn after<'a>(answer: &'a Answer, prefix: &str) -> &'a str {
+    answer.header("location").strip_prefix(prefix).unwrap_or_else(|| panic!("{answer:?}"))
+}
+
+async fn signed_in(world: &World) -> Browser<'_> {
+    let mut browser = Browser::new(world);
+    browser.json("/api/auth/login", json!({ "username": "eva", "password": PASSWORD })).await.expect(200);
+    browser
+}
+
+/// Returns the site's cookie for a browser that is signed in at the issuer.
+async fn open(browser: &mut Browser<'_>) -> String {
+    let started = proxy(browser.world, CHECK, "", &[NAVIGATE]).await.expect(303);
+    let back = browser.get(after(&started, ISSUER)).await.expect(303);
+    cookie(&proxy(browser.world, after(&back, WIKI), &cookie(&started), &[]).await.expect(303))
+}
+
+async fn audit(world: &World, is_wanted: impl Fn(&Value) -> bool) -> usize {
+    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    log["lines"].as_array().expect("lines").iter().filter(|line| is_wanted(line)).count()
+}
+
+#[tokio::test]
+async fn user_signs_in_on_the_issuer_with_a_path_and_reaches_the_app_under_her_name() {
+    let issuer = format!("{ISSUER}/auth");
+    let world = world(&issuer).await;
+    let started = proxy(&world, "/forward-auth/wiki/status", "", &[("accept", "text/html")]).await.expect(401);
+    assert_eq!(started.headers.get_all("set-cookie").iter().count(), 1);
+    let mut eva = Browser::new(&world);
+    let redirect = eva.get(after(&started, &issuer)).await.expect(303);
+    let page = html(&eva.get(after(&redirect, "/auth")).await.expect(200));
+    assert!(page.contains("Wiki") && !page.contains("id=\"refuse\""), "{page}");
+    let request = value(&page, "request").replace("&#38;", "&").replace("&amp;", "&");
+    let form = [("request", request.as_str()), ("username", "eva"), ("password", PASSWORD)];
+    eva.post("/ui/sign-in", &form).await.expect(200);
+    let back = eva.get(&format!("/authorize?{request}")).await.expect(303);
+
+    let elsewhere = proxy(&world, after(&back, WIKI), "", &[]).await.expect(303);
+    let page = html(&eva.get(after(&elsewhere, &issuer)).await.expect(400));
+    assert!(page.contains("href=\"https://wiki.example/\""), "{page}");
+    let page = html(&eva.get("/ui/sign-in/expired?site=https://evil.example").await.expect(400));
+    assert!(!page.contains("evil"), "{page}");
+
+    let done = proxy(&world, after(&back, WIKI), &cookie(&started), &[]).await.expect(303);
+    assert_eq!(after(&done, WIKI), "/page?a=1");
+    let set = done.header("set-cookie");
+    assert!(set.starts_with("__Host-symbolon_site=") && set.ends_with("; Secure; Path=/"), "{set}");
+    let admitted =
+        proxy(&world, &format!("{CHECK}/page?a=1"), &format!("ü=ü; {}", cookie(&done)), &[]).await.expect(200);
+    for (name, expected) in [("user", "eva"), ("name", "Éva 李"), ("email", "eva@example.org"), ("groups", "crew")]
+    {
+        assert_eq!(admitted.headers[format!("remote-{name}")].as_bytes(), expected.as_bytes());
+    }
+
+    let listed = async {
+        while audit(&world, |line| line["action"] == "forward_auth" && line["actor"] == "user eva").await == 0 {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, listed).await.expect("the sign-in is recorded");
+    assert!(html(&eva.get("/ui/account").await.expect(200)).contains("Wiki"));
+}
+
+#[tokio::test]
+async fn each_kind_of_request_gets_its_result() {
+    let world = world(ISSUER).await;
+    let cookie = open(&mut signed_in(&world).await).await;
+    let (post, socket) = (("x-forwarded-method", "POST"), ("sec-websocket-key", "AA"));
+    let (own, foreign) = (("origin", WIKI), ("origin", "https://blog.wiki.example"));
+    let cases: &[(&[(&str, &str)], &str)] = &[
+        (&[("x-forwarded-host", "WIKI.example:443"), ("host", "anything")], "200 session"),
+        (&[post], "200 session"),
+        (&[post, own], "200 session"),
+        (&[post, ("origin", "null"), ("sec-fetch-site", "same-origin")], "200 session"),
+        (&[socket, own, ("x-forwarded-proto", "wss")], "200 session"),
+        (&[foreign, ("sec-fetch-site", "cross-site")], "200 session"),
+        (&[("remote-address", "a"), ("x-remote-user", "a")], "200 session"),
+        (&[post, foreign], "403 cross_origin"),
+        (&[post, ("origin", "null")], "403 cross_origin"),
+        (&[("x-forwarded-method", "PROPPATCH"), ("sec-fetch-site", "same-site")], "403 cross_origin"),
+        (&[socket, foreign], "403 cross_origin"),
+        (&[("Remote-User", "alice")], "403 forged_header"),
+        (&[("REMOTE_GROUPS", "admins")], "403 forged_header"),
+        (&[("remote.email", "")], "403 forged_header"),
+        (&[("remote~name", "a")], "403 forged_header"),
+        (&[("x-forwarded-host", "other.example")], "403 wrong_site"),
+        (&[("x-forwarded-proto", "http")], "403 wrong_site"),
+        (&[("x-forwarded-host", "wiki.example.")], "403 bad_request"),
+        (&[("x-forwarded-host", "wiki.example, other.example")], "403 bad_request"),
+        (&[post, ("x-forwarded-method", "GET")], "403 bad_request"),
+        (&[("x-forwarded-proto", "http"), ("x-forwarded-host", "wiki.example:8080")], "401 unauthenticated"),
+        (&[("cookie", "")], "401 unauthenticated"),
+        (&[("cookie", ""), ("accept", "text/html"), ("sec-fetch-mode", "cors")], "401 unauthenticated"),
+        (&[("cookie", ""), ("accept", "text/html"), ("x-requested-with", "fetch")], "401 unauthenticated"),
+        (&[("cookie", "__Host-symbolon_site=AAAA"), NAVIGATE], "303 sign_in"),
+    ];
+    for (headers, expected) in cases {
+        assert_eq!(result(&world, &cookie, headers).await, *expected, "{headers:?}");
+    }
+    assert_eq!(world.get(CHECK).await.expect(403).header("symbolon-result"), "bad_request");
+    let unknown = proxy(&world, "/forward-auth/other/check", &cookie, &[]).await.expect(403);
+    assert_eq!(unknown.header("symbolon-result"), "unknown_app");
+    for (headers, has_challenge) in [(&[][..], true), (&[("sec-fetch-mode", "cors")][..], false)] {
+        let answer = proxy(&world, CHECK, "", headers).await.expect(401);
+        assert_eq!(answer.header("www-authenticate").starts_with("Basic"), has_challenge);
+    }
+    let second = format!("{cookie}; b=2");
+    let mixed = [("cookie", "a=1"), ("cookie", second.as_str())];
+    let stripping = format!("{CHECK}?cookies=app");
+    assert_eq!(proxy(&world, &stripping, "", &mixed).await.expect(200).header("cookie"), "a=1; b=2");
+    assert!(!proxy(&world, &stripping, &cookie, &[]).await.expect(200).headers.contains_key("cookie"));
+    let metrics = html(&world.get("/metrics").await.expect(200));
+    assert!(metrics.contains("symbolon_forward_auth_checks_total{result=\"forged_header\"} 4"), "{metrics}");
+}
+
+#[tokio::test]
+async fn changes_take_effect_with_the_next_request() {
+    let world = world(ISSUER).await;
+    let mut eva = signed_in(&world).await;
+    let cookie = open(&mut eva).await;
+    assert_eq!(result(&world, &cookie, &[]).await, "200 session");
+    world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(200);
+    assert_eq!(result(&world, &cookie, &[]).await, "403 denied");
+    let redirect = proxy(&world, CHECK, &cookie, &[NAVIGATE]).await.expect(303);
+    let page = html(&eva.get(after(&redirect, ISSUER)).await.expect(403));
+    assert!(page.contains("Wiki") && !page.contains("id=\"refuse\""), "{page}");
+    assert_eq!(audit(&world, |line| line["refused"] == "in_no_group").await, 1);
+    world.json("PUT", "/api/admin/users/eva/groups/crew", None).await.expect(200);
+    for (factor, expected) in [(json!("required"), "403 denied"), (Value::Null, "200 session")] {
+        world.json("PATCH", "/api/admin/clients/wiki", Some(json!({ "second_factor": factor }))).await.expect(200);
+        assert_eq!(result(&world, &cookie, &[]).await, expected);
+    }
+    assert!(world.json("DELETE", "/api/admin/clients/wiki", None).await.status < 300);
+    add_wiki(&world).await;
+    assert_eq!(result(&world, &cookie, &[]).await, "401 unauthenticated", "a new app inherits no cookie");
+
+    let cookie = open(&mut eva).await;
+    let (own, prefetch) = (("sec-fetch-site", "same-origin"), ("sec-purpose", "prefetch"));
+    for (headers, expected) in [
+        (&[("sec-fetch-site", "cross-site")][..], "200 session"),
+        (&[], "200 session"),
+        (&[own, prefetch], "200 session"),
+        (&[own], "401 unauthenticated"),
+    ] {
+        let answer = proxy(&world, "/.symbolon/logout", &cookie, headers).await.expect(303);
+        assert_eq!(after(&answer, ISSUER), "/ui/sign-out");
+        assert_eq!(result(&world, &cookie, &[]).await, expected, "{headers:?}");
+    }
+    eva.get("/api/auth/session").await.expect(401);
+}
+
+#[tokio::test]
+async fn app_password_admits_a_script_and_never_reaches_the_app() {
+    let world = world(ISSUER).await;
+    let (mut eva, handle) = (signed_in(&world).await, &world.node.handle);
+    let question = OpenSession { cookie: eva.cookies["symbolon_session"].clone().into() };
+    let session = handle.ask(Actor::Operator, question, None).await.expect("an answer").0.expect("a session");
+    let question = CreateAppPassword { session, client: "wiki".into(), name: "script".into(), lifetime: None };
+    let created = handle.ask(Actor::Operator, question, None).await.expect("an answer").0.expect("a password");
+    let basic = |password: &str| format!("Basic {}", STANDARD.encode(format!("eva:{password}")));
+    let (right, wrong) = (basic(&created.password), basic("symb-aaaa-aaaa-aaaa-aaaa-aaaa"));
+
+    for _ in 0..60 {
+        assert_eq!(result(&world, "", &[("authorization", &wrong)]).await, "401 wrong_password");
+    }
+    assert_eq!(audit(&world, |line| line["subject"] == "eva" && line["refused"].is_string()).await, 1);
+    let admitted = proxy(&world, CHECK, "", &[("authorization", &right)]).await.expect(200);
+    assert_eq!((admitted.header("remote-user"), admitted.header("authorization")), ("eva", ""));
+    assert_eq!(result(&world, "", &[("authorization", &basic(PASSWORD))]).await, "401 unauthenticated");
+    let own = proxy(&world, CHECK, &open(&mut eva).await, &[("authorization", "Bearer own")]).await.expect(200);
+    assert_eq!(own.header("authorization"), "Bearer own");
+    world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(200);
+    assert_eq!(result(&world, "", &[("authorization", &right)]).await, "401 wrong_password");
+}
