@@ -1,0 +1,141 @@
+//! Measures a whole forward auth check over HTTP, against a bare handler that only decrypts one cookie. Both get the
+//! same request, and slices of load alternate between them.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, anyhow};
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::routing::get;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::json;
+
+use super::Pace;
+use super::figure::{Figure, Wanted};
+use super::tokens::{Side, Sum, launch_bare};
+use crate::worlds::client::http::{HttpRequest, Reply};
+use crate::worlds::live::api::Api;
+use crate::worlds::live::cluster::{PASSWORD, USER};
+use crate::worlds::live::{Cluster, Layout};
+
+const CHECK: &str = "/forward-auth/app0/check";
+const COOKIE: &str = "__Host-symbolon_site=";
+const APPS: usize = 100;
+const GROUPS: [&str; 5] = ["engineering", "family", "media", "on-call", "staff"];
+const NONCE: [u8; 12] = [0; 12];
+const TAG_BYTES: usize = 16;
+/// What Chromium sends for a page, and what Traefik adds.
+const HEADERS: [(&str, &str); 14] = [
+    ("user-agent", "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0"),
+    ("accept", "text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8"),
+    ("accept-encoding", "gzip, deflate, br, zstd"),
+    ("accept-language", "en-US,en;q=0.9"),
+    ("referer", "https://app0.example.org/"),
+    ("sec-fetch-dest", "document"),
+    ("sec-fetch-mode", "navigate"),
+    ("sec-fetch-site", "same-origin"),
+    ("x-forwarded-for", "192.0.2.7"),
+    ("x-forwarded-host", "app0.example.org"),
+    ("x-forwarded-method", "GET"),
+    ("x-forwarded-port", "443"),
+    ("x-forwarded-proto", "https"),
+    ("x-forwarded-uri", "/pages/start?tab=2"),
+];
+
+pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+    let workers = std::thread::available_parallelism()?.get();
+    let mut cluster = Cluster::lay_out(&Layout { tls: false, workers: Some(workers), ..Layout::of(1) }).await?;
+    cluster.start().await?;
+    let node = cluster.nodes().first().context("the cluster has no nodes")?;
+    let cookie = sign_in(&node.api).await?;
+    let (process, port) = launch_bare(&[], Some(workers), &cluster.dir().join("bare.log")).await?;
+    let mut sides = [
+        (Side::of(node.port, node.pid().await?), request(&cookie), Sum::default()),
+        (Side::of(port, process.pid()), request(&bare_cookie(cookie.len())?), Sum::default()),
+    ];
+    for turn in 0..pace.slices * 2 {
+        let (side, request, sum) = &mut sides[usize::from(turn % 4 == 0 || turn % 4 == 3)];
+        sum.slice(side, request, pace.slice).await?;
+    }
+    process.stop().await?;
+    cluster.end().await?;
+    let [(.., ours), (.., bare)] = sides;
+    let cpu = Figure::new("forward_auth.cpu", ours.cpu_us(), "µs").under("bare.forward_auth.cpu", bare.cpu_us());
+    let rate = Figure::new("forward_auth.rate", ours.per_s(), "1/s").under("bare.forward_auth.rate", bare.per_s());
+    Ok(vec![cpu.wanted(Wanted::AtMost(1.5)), rate])
+}
+
+/// Creates the apps and a user, signs in to the first app, and returns the site's cookie with its name.
+async fn sign_in(api: &Api) -> Result<String> {
+    let admin = api.login(USER, PASSWORD).await?;
+    for group in GROUPS {
+        api.order(&admin, Method::PUT, &format!("/api/admin/groups/{group}"), json!({})).await?;
+    }
+    for id in (0..APPS).map(|number| format!("app{number}")) {
+        let origins = [format!("https://{id}.example.org")];
+        let app =
+            json!({ "client_id": id, "client_name": id, "protect": true, "origins": origins, "for": ["staff"] });
+        api.order(&admin, Method::POST, "/api/admin/clients", app).await?;
+    }
+    let password = "tundra violin oboe 47";
+    let mut user = json!({ "username": "eva", "name": "Eva Example", "password": password, "groups": GROUPS });
+    (user["email"], user["email_verified"]) = (json!("eva@example.org"), json!(true));
+    api.order(&admin, Method::POST, "/api/admin/users", user).await?;
+    let session = api.login("eva", password).await?;
+
+    let send = async |path: String, cookie: Option<String>| {
+        let headers = HEADERS.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
+        api.http().send(&HttpRequest { path, cookie, headers, ..HttpRequest::default() }).await
+    };
+    let started = send(CHECK.to_owned(), None).await?;
+    let authorized = send(next_path(&started)?, Some(session.cookie)).await?;
+    first_cookie(&send(next_path(&authorized)?, Some(first_cookie(&started)?)).await?)
+}
+
+fn next_path(reply: &Reply) -> Result<String> {
+    let location = reply.headers.get(header::LOCATION).with_context(|| format!("no redirect: {}", reply.text()))?;
+    Ok(format!("/{}", location.to_str()?.splitn(4, '/').nth(3).unwrap_or_default()))
+}
+
+fn first_cookie(reply: &Reply) -> Result<String> {
+    let cookie = reply.headers.get(header::SET_COOKIE).with_context(|| format!("no cookie: {}", reply.text()))?;
+    Ok(cookie.to_str()?.split(';').next().unwrap_or_default().to_owned())
+}
+
+fn request(cookie: &str) -> Vec<u8> {
+    let headers: String = HEADERS.iter().flat_map(|(name, value)| [*name, ": ", *value, "\r\n"]).collect();
+    format!("GET {CHECK} HTTP/1.1\r\nhost: 127.0.0.1\r\n{headers}cookie: theme=dark; {cookie}\r\n\r\n").into_bytes()
+}
+
+fn bare_key() -> Result<LessSafeKey> {
+    UnboundKey::new(&AES_256_GCM, &[7; 32]).map(LessSafeKey::new).map_err(|_| anyhow!("cannot create a key"))
+}
+
+/// A cookie for the bare handler that is as long as the node's. It starts with the username.
+fn bare_cookie(length: usize) -> Result<String> {
+    let mut content = b"eva".to_vec();
+    content.resize((length - COOKIE.len()) * 3 / 4 - NONCE.len() - TAG_BYTES, 0);
+    let sealed =
+        bare_key()?.seal_in_place_append_tag(Nonce::assume_unique_for_key(NONCE), Aad::empty(), &mut content);
+    sealed.map_err(|_| anyhow!("cannot encrypt a cookie"))?;
+    Ok(format!("{COOKIE}{}", URL_SAFE_NO_PAD.encode([&NONCE[..], &content].concat())))
+}
+
+/// The bare handler. Its key is expanded once, it checks nothing, and it returns one header.
+pub(super) fn bare_routes() -> Result<Router> {
+    let check = |State(key): State<Arc<LessSafeKey>>, request: Request| async move {
+        bare_user(&key, &request).map(|user| [("remote-user", user)]).ok_or(StatusCode::UNAUTHORIZED)
+    };
+    Ok(Router::new().route(CHECK, get(check)).with_state(Arc::new(bare_key()?)))
+}
+
+fn bare_user(key: &LessSafeKey, request: &Request) -> Option<HeaderValue> {
+    let mut cookies = request.headers().get(header::COOKIE)?.to_str().ok()?.split("; ");
+    let mut bytes = URL_SAFE_NO_PAD.decode(cookies.find_map(|pair| pair.strip_prefix(COOKIE))?).ok()?;
+    let (nonce, sealed) = bytes.split_first_chunk_mut::<12>()?;
+    let content = key.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), sealed).ok()?;
+    HeaderValue::from_bytes(content.split(|byte| *byte == 0).next()?).ok()
+}
