@@ -68,6 +68,17 @@ pub const MAX_STAY_TTL: Duration = Duration::from_secs(29 * 24 * 3600);
 pub const MAX_SESSION_AGE: Duration = Duration::from_secs(60 * 24 * 3600);
 /// The most earlier sign-ins that a session cookie records.
 pub const MAX_EARLIER_SIGN_INS: usize = 16;
+/// The most origins and wildcards of one forward auth app.
+pub const MAX_APP_ORIGINS: usize = 64;
+/// How long the code is valid that carries a session to a protected site.
+pub const SITE_CODE_TTL: Duration = Duration::from_secs(50);
+/// The longest path and query to which a browser returns after signing in for a protected site. Its cookie and the
+/// redirect then fit into the 4 KiB of response headers that nginx accepts by default.
+pub const MAX_RETURN_PATH_BYTES: usize = 2400;
+/// The total size of the cookies of unfinished sign-ins on one site, beyond which further sign-ins share one cookie.
+pub const MAX_PENDING_COOKIE_BYTES: usize = 3000;
+/// The longest value of the `Remote-Groups` header.
+pub const MAX_REMOTE_GROUPS_BYTES: usize = 3072;
 /// The most single revocations per day for one owner, such as of the tokens that one client holds for one person. One
 /// more revokes everything of this owner, with a cutoff.
 pub const MAX_VOIDED: u32 = 1024;

@@ -26,6 +26,7 @@ mod envelope_frames;
 mod envelope_packet;
 mod envelope_python;
 mod envelope_replay;
+mod forward_auth;
 mod gossip_rounds;
 mod invitations;
 mod keys_signing;

@@ -48,6 +48,7 @@ mod file_modes;
 mod first_start;
 mod foreign_jwt;
 mod forgot_password;
+mod forward_auth;
 mod gossip;
 mod guards;
 mod hostile;

@@ -37,6 +37,7 @@ const PARTLY_SHOWN: &[&str] = &[
 ];
 /// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[
+    "node/server/src/http/apps/forward_auth/response.rs",
     "node/server/src/http/login/browsers.rs",
     "node/server/src/http/peer/gossip.rs",
     "node/server/src/http/peer/join.rs",
@@ -225,6 +226,8 @@ const WITHOUT_A_LINE: &[&str] = &[
     "continue_session",
     "demand_second_factor",
     "find_way_back",
+    "forward_auth_callback",
+    "forward_auth_check",
     "has_ended",
     "keep_in_browser",
     "is_known_browser",

@@ -11,9 +11,10 @@ use symbolon_core::state::Kind;
 
 use crate::common::World;
 
-/// Pages for people are not in the OpenAPI document, except the one to which apps send them.
+/// Pages for people are not in the OpenAPI document, except the one to which apps send them. Neither are the
+/// paths that exist on protected sites and not on the issuer.
 fn is_described(path: &str) -> bool {
-    !path.starts_with("/ui/") || path == "/ui/sign-out"
+    !path.starts_with("/ui/") && !path.starts_with("/.symbolon/") || path == "/ui/sign-out"
 }
 
 /// The paths that the sources of the HTTP interface route, those of plain collections included.

@@ -19,6 +19,7 @@ mod renewal;
 pub(crate) mod sealed;
 mod second;
 pub mod session;
+mod site_session;
 pub mod totp;
 mod typed;
 mod upstream;
@@ -59,5 +60,6 @@ pub use second::{
     Awaited, FactorProof, Passed, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit,
 };
 pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
+pub(crate) use site_session::{SiteBinding, SiteSession, SiteSessionFault};
 pub use typed::{client_in_trail, name_in_trail};
 pub use upstream::{LogInFromUpstream, MAX_ACCOUNTS, TieUpstream, UpstreamFault, Vouched};

@@ -73,6 +73,7 @@ pub const TABLE: &[Kind] = &[
     held::<SubjectSalt>(),
     held::<StoredSection>(),
     held::<SiteLogo>(),
+    held::<super::AppOrigin>(),
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),
     held::<SharedSecrets>(),

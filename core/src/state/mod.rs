@@ -47,6 +47,7 @@ mod session_clients;
 mod settings;
 mod settings_index;
 mod settings_merge;
+mod site;
 pub mod status;
 mod subject_salt;
 pub mod text;
@@ -104,6 +105,7 @@ pub use settings::{
 };
 pub use settings_index::SettingsIndex;
 pub use settings_merge::MergedSection;
+pub use site::{AppOrigin, SiteFault, SiteOrigin, normalized_origin};
 pub use subject_salt::SubjectSalt;
 pub use token_access::{Permission, TokenAccess, TokenDenial, TokenGrant, TokenRole};
 pub use upstream_identity::UpstreamIdentity;

@@ -98,7 +98,8 @@ pub fn bare(arguments: &Bare) -> Result<Ended> {
         let router = Router::new()
             .route("/token", post(token))
             .route("/introspect", post(introspect))
-            .with_state(Arc::new(keys));
+            .with_state(Arc::new(keys))
+            .merge(super::forward_auth::bare_routes()?);
         // Setting `TCP_NODELAY` fails only for a connection that is closed already.
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
         axum::serve(listener, router).await?;

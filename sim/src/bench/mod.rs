@@ -6,6 +6,7 @@ mod bare_flow;
 mod criterion;
 mod figure;
 mod flow;
+mod forward_auth;
 mod grants;
 mod load;
 mod machine;
@@ -57,6 +58,8 @@ enum Part {
     Tokens,
     /// Authorization code flows and token refreshes for signed-in users, over TLS, compared with bare handlers.
     Flow,
+    /// Forward auth checks on one node, compared with a bare handler that decrypts one cookie.
+    ForwardAuth,
     /// Time until a change is on every node, and the size of its frames.
     Spread,
     /// Traffic and memory usage of an idle, converged cluster.
@@ -132,6 +135,10 @@ pub fn bench(arguments: &Bench) -> Result<Ended> {
     if wanted(Part::Flow) {
         remark("comparing authorization code flows with bare handlers …");
         figures.extend(runtime.block_on(flow::measure(&pace))?);
+    }
+    if wanted(Part::ForwardAuth) {
+        remark("comparing forward auth checks with a bare handler …");
+        figures.extend(runtime.block_on(forward_auth::measure(&pace))?);
     }
     if wanted(Part::Spread) || wanted(Part::Idle) {
         let done = runtime.block_on(cluster(&pace, wanted(Part::Spread), wanted(Part::Idle)))?;

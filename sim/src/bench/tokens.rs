@@ -145,6 +145,11 @@ async fn side(port: u16, pid: u32, api: &Api, client: &Client) -> Result<Side> {
 }
 
 impl Side {
+    /// A server for which the caller has its own requests.
+    pub(super) fn of(port: u16, pid: u32) -> Side {
+        Side { port, pid, token: Vec::new(), introspect: Vec::new() }
+    }
+
     /// This server after a restart, with its new process id.
     pub(super) fn at(&self, pid: u32) -> Side {
         Side { pid, ..self.clone() }
@@ -162,11 +167,11 @@ impl Sum {
         Ok(())
     }
 
-    fn per_s(&self) -> f64 {
+    pub(super) fn per_s(&self) -> f64 {
         self.latencies_us.len() as f64 / self.elapsed.as_secs_f64()
     }
 
-    fn cpu_us(&self) -> f64 {
+    pub(super) fn cpu_us(&self) -> f64 {
         self.cpu.as_micros() as f64 / self.latencies_us.len().max(1) as f64
     }
 }

@@ -153,6 +153,7 @@ tasks! {
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",
     TryRoutes try_routes 10 "a caller with one role requests every route",
     FollowPages follow_pages 5 "a browser follows the redirects from an app to the node and back",
+    OpenProtectedSite open_protected_site 1 "PERSON opens sites that forward auth protects",
     EditOwnProfile edit_own_profile 1 "a user changes their name and email address on the account page",
     FillInConsole fill_in_console 3 "an administrator submits forms in the console",
     Guess guess 3 "an attacker guesses credentials until rate limited",
@@ -167,7 +168,8 @@ impl Task {
     /// Whether the task tests the HTTP interface itself, and so runs only in turmoil mode.
     pub fn needs_http(self) -> bool {
         use Task::*;
-        matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+        matches!(self, OpenProtectedSite)
+            || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }
 }

@@ -14,6 +14,7 @@ macro_rules! plan {
 
 mod api_tokens;
 mod catalogue;
+mod forward_auth;
 mod invitations;
 mod member;
 mod names;

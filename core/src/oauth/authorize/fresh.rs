@@ -23,6 +23,9 @@ impl Reauthentication {
     /// Something has to be found out first, or the request is broken.
     pub fn read(on: &Context<'_>, query: &str) -> Result<Reauthentication, Stop<()>> {
         let (query, mark) = progress::split(query);
+        if super::site::is_request(query) {
+            return Ok(Reauthentication::default());
+        }
         let is_under_way = mark.is_some_and(|mark| Progress::open(on, query, mark).is_some());
         let sent = RawParams::read(on, query, is_under_way).map_err(|stop| stop.map(drop))?;
         if sent.form.get("client_id").is_none() {

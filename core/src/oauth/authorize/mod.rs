@@ -9,11 +9,13 @@ mod progress;
 mod pushed;
 mod redirect;
 mod refusal;
+mod site;
 
 pub use consent::{Allow, Asking, TakeBack};
 pub use progress::ConfirmSignIn;
 pub use pushed::{PushRequest, Pushed};
 pub use redirect::App;
+pub(crate) use site::site_sign_in_url;
 
 use std::time::Duration;
 
@@ -155,6 +157,9 @@ impl Question for Authorize {
 impl Authorize {
     /// Reads the request, and answers it. The answer in a [`Stop`] never redirects the browser to an app.
     fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, Stop<Box<Authorization>>> {
+        if site::is_request(&self.query) {
+            return site::authorize(on, &self.query, self.cookie.clone());
+        }
         let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
         let sent = RawParams::read(on, &self.query, progress.is_some())?;
         let redirect = Redirect::read(on, &sent.form)?;

@@ -30,6 +30,8 @@ pub struct App {
     pub tos_uri: Option<String>,
     /// Its logo.
     pub logo_uri: Option<String>,
+    /// Whether forward auth protects the app, so that a user who is not admitted cannot return to it.
+    pub is_protected: bool,
 }
 
 /// The redirect URI of one request, and its response mode.
@@ -83,7 +85,7 @@ impl<'a> Redirect<'a> {
         // A logo above a password field suggests that the app can be trusted. An app that registered itself has not earned that.
         let logo_uri = logo_uri.clone().filter(|_| self.client.is_self_registered != Some(true));
         let (policy_uri, tos_uri) = (policy_uri.clone(), tos_uri.clone());
-        App { id: self.id.to_owned(), name: name.clone(), policy_uri, tos_uri, logo_uri }
+        App { id: self.id.to_owned(), name: name.clone(), policy_uri, tos_uri, logo_uri, is_protected: false }
     }
 
     /// The host of the redirect URI, or else its scheme, for people to read.

@@ -90,6 +90,7 @@ struct App {
     name_alarms: ops::names::NameAlarms,
     callers: Arc<Callers>,
     devices: device::Devices,
+    checks: apps::forward_auth::Checks,
     proofs: operator::Proofs,
     /// Limits the rejected API tokens of one address.
     token_failures: limit::Limiter<IpAddr>,
@@ -150,6 +151,8 @@ pub struct Front {
 pub struct Responder {
     app: Arc<App>,
     router: Router,
+    /// Whether forward auth checks are answered, which bypass the router.
+    serves_checks: bool,
 }
 
 impl Responder {
@@ -187,6 +190,7 @@ impl Responder {
             guesses: Arc::new(guesses::Guesses::new(key)),
             callers,
             devices: device::Devices::new(key),
+            checks: apps::forward_auth::Checks::new(key),
             proofs: operator::Proofs::default(),
             token_failures: limit::Limiter::new(bearer::FAILURES, key),
             refusals: trail::RefusalLimits::new(key),
@@ -208,12 +212,12 @@ impl Responder {
             foreign_forms: limit::Limiter::new(origin::LINES, key),
             handle,
         });
-        Responder { router: complete(routes(Some(&app)), &app), app }
+        Responder { router: complete(routes(Some(&app)), &app), app, serves_checks: true }
     }
 
     /// A responder for the monitoring port, with only `/livez`, `/readyz` and `/metrics`.
     pub fn for_health_checks(&self) -> Responder {
-        Responder { app: self.app.clone(), router: complete(ops::routes(), &self.app) }
+        Responder { app: self.app.clone(), router: complete(ops::routes(), &self.app), serves_checks: false }
     }
 }
 
@@ -224,9 +228,13 @@ impl server::Respond for Responder {
             let route = Route::of(request.uri().path());
             let is_open = cors::is_open(request.uri().path());
             let began = self.app.clock.micros();
-            let reader = error::is_for_people(request.headers())
+            let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
+            let reader = (!is_check && error::is_for_people(request.headers()))
                 .then(|| pages::Pages::new(&self.app, request.headers(), request.uri()));
             let mut response = match names_one_host(&request) {
+                true if is_check => {
+                    unless_it_panics(apps::forward_auth::check(&self.app, request.into_parts().0)).await
+                }
                 true => unless_it_panics(server::route(self.router.clone(), request)).await,
                 false => {
                     ApiError::new(400, "invalid", "the request must have exactly one Host header").into_response()

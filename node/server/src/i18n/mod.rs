@@ -182,7 +182,7 @@ texts! {
     problem: Problem {
         not_now, not_now_lead, broken_link, broken_link_lead, broken_link_of_app(app), for_makers,
         for_operators, no_page, no_page_lead(link), foreign_form, foreign_form_lead, elsewhere, elsewhere_lead(link, place), failed, failed_lead(link),
-        error, received, other_user, other_user_lead(user)
+        error, received, other_user, other_user_lead(user), site_expired, site_expired_lead(link, app)
     }
     account: Account {
         title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console,
@@ -412,7 +412,7 @@ texts! {
         left(person, group), let_in(person, app), kept_out(person, app), app_allowed(person, app),
         access_removed(person, app), app_added(app), app_changed(app), app_changed_in(app, fields), rule_changed(app),
         for_all(app), only_for(app, groups), out_of_use(app), back_for_all(app), back_for(app, groups),
-        needs_second_step(app), needs_no_second_step(app), app_deleted(app), new_secret(app), app_opened(app),
+        needs_second_step(app), needs_no_second_step(app), app_deleted(app), new_secret(app), app_opened(app), app_entered(who, app),
         token_issued(app), token_for(app, person), token_judged(app), token_revoked(app), device_asked(app),
         device_answered(app), apps_told, group_added(group), group_changed(group), group_deleted(group),
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),

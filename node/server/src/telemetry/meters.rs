@@ -32,9 +32,10 @@ pub enum Route {
     Gossip,
     Ops,
     Other,
+    ForwardAuth,
 }
 
-const ROUTES: [(Route, &str); 11] = [
+const ROUTES: [(Route, &str); 12] = [
     (Route::Token, "token"),
     (Route::Introspect, "introspect"),
     (Route::Revoke, "revoke"),
@@ -46,6 +47,7 @@ const ROUTES: [(Route, &str); 11] = [
     (Route::Gossip, "gossip"),
     (Route::Ops, "ops"),
     (Route::Other, "other"),
+    (Route::ForwardAuth, "forward_auth"),
 ];
 
 /// All metrics of one node.
@@ -79,6 +81,7 @@ impl Route {
             "/jwks" | "/.well-known/jwks.json" | "/api/pkeys" => Route::Jwks,
             "/livez" | "/readyz" | "/metrics" => Route::Ops,
             "/api/gossip/sync" => Route::Sync,
+            _ if path.starts_with("/forward-auth/") => Route::ForwardAuth,
             _ if path.starts_with("/.well-known/") => Route::Discovery,
             "/api/login" | "/api/refresh" => Route::Session,
             _ if path.starts_with("/api/auth/") => Route::Session,

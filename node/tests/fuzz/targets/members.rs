@@ -57,6 +57,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Enrolments>,
     same::<Alias>,
     same::<AliasOwner>,
+    same::<AppOrigin>,
     same::<EmailChange>,
 ];
 
@@ -181,13 +182,13 @@ fn policies() -> [Vec<u8>; 3] {
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
-/// The values of the collections for renames and email changes, in the order of [`MEMBERS`].
-fn names() -> [Vec<u8>; 3] {
+/// The values of the collections for renames, origins and email changes, in the order of [`MEMBERS`].
+fn names() -> [Vec<u8>; 4] {
     let (sub, at) = (Sub([8; 16]), Wall(7));
     let alias = Alias { name: "anna".into(), sub: Some(sub), number: 1, renamed: at };
     let address = "anna@example.org".into();
     let change = EmailChange { sub, address, former: None, id: [4; 16], expires: at, known: String::new() };
-    [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&change)]
+    [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&AppOrigin {}), Value::of(&change)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 

@@ -12,6 +12,7 @@ mod console;
 mod dispatch;
 mod enrolment;
 mod flows;
+mod forward_auth;
 mod guessing;
 mod invitations;
 mod mail;

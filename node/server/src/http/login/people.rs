@@ -479,7 +479,7 @@ async fn stay_signed_out(
 async fn end(app: &Pages, session: Option<Session>, mut last: Response) -> Response {
     if let Some(session) = session {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-        match app.ask(Actor::User(session.user), question, None).await {
+        match app.ask(Actor::User(session.user), question, app.sign_out_concern()).await {
             Ok((Ok(()), _)) => app.tell_apps(session.sid),
             Ok((Err(refusal), _)) => return not_now(app, &refusal.to_string()),
             Err(unavailable) => return not_now(app, &unavailable.to_string()),

@@ -97,7 +97,7 @@ impl App {
     /// Ends a session on behalf of its user, and notifies its apps.
     pub(super) async fn end_session(self: &Arc<App>, session: Session) -> Result<(), ApiError> {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-        self.ask(Actor::User(session.user), question, None).await?.0?;
+        self.ask(Actor::User(session.user), question, self.sign_out_concern()).await?.0?;
         self.tell_apps(session.sid);
         Ok(())
     }
