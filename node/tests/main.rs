@@ -50,6 +50,7 @@ mod file_modes;
 mod first_start;
 mod foreign_jwt;
 mod forgot_password;
+mod forward_auth;
 mod gossip;
 mod guards;
 mod hostile;

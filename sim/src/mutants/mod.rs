@@ -15,6 +15,7 @@ macro_rules! plan {
 mod api_tokens;
 mod app_passwords;
 mod catalogue;
+mod forward_auth;
 mod invitations;
 mod member;
 mod names;
