@@ -15,7 +15,7 @@ use crate::ask::{Attested, Change, Context, Known, Outcome, Question, Worked};
 use crate::config::Upstream;
 use crate::login::upstream::Vouched;
 use crate::mutants::{self, Mutant};
-use crate::state::{Credential, Member, Sub, UpstreamIdentity, View, status};
+use crate::state::{CellId, Credential, Member, Membership, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
 
 /// The most users in one batch of a survey.
@@ -52,6 +52,8 @@ pub struct Recheck {
     changed: Vec<DirectoryUser>,
     /// The active users who would lose all groups that the directory controls.
     without_groups: Vec<DirectoryUser>,
+    /// Those of them whom the HBAC rules no longer allow. That removal is never deferred.
+    without_hbac: Vec<DirectoryUser>,
     /// Whether the directory returned a group for any user, which shows that memberships are readable.
     has_seen_groups: bool,
     is_directory_empty: bool,
@@ -131,8 +133,9 @@ impl Recheck {
                 Some(DirectoryAccount::Active(None)) => {}
                 Some(DirectoryAccount::Active(Some(claims))) => {
                     let who = account.with_claims(claims);
-                    self.has_seen_groups |= !who.groups(view, directory).is_empty();
+                    self.has_seen_groups |= account.has_groups(&who);
                     if account.loses_all_groups(&who) {
+                        self.without_hbac.extend(account.leave_hbac_group(&who).map(|_| user.clone()));
                         self.without_groups.push(DirectoryUser { may_lose_all_groups: true, ..user });
                     } else if was_revoked || account.has_other_groups(&who) {
                         self.changed.push(user);
@@ -152,7 +155,15 @@ impl Recheck {
     /// then kept, unless `accepted_missing` covers these users in addition to the missing ones.
     pub fn finish(self, accepted_missing: usize) -> RecheckPlan {
         let Recheck {
-            checked, mut locked, missing, mut changed, without_groups, is_directory_empty, has_failed, ..
+            checked,
+            mut locked,
+            missing,
+            mut changed,
+            without_groups,
+            without_hbac,
+            is_directory_empty,
+            has_failed,
+            ..
         } = self;
         let tolerated = if is_directory_empty { 0 } else { (checked / 10).max(1) };
         let count = missing.len();
@@ -163,7 +174,7 @@ impl Recheck {
         let seems_unreadable = !has_failed && !self.has_seen_groups && without_groups.len() > 1;
         let is_deferred = seems_unreadable && count + without_groups.len() > accepted_missing;
         let removals_deferred = if is_deferred { without_groups.len() } else { 0 };
-        changed.extend(without_groups.into_iter().filter(|_| !is_deferred));
+        changed.extend(if is_deferred { without_hbac } else { without_groups });
         locked.extend(missing.into_iter().filter(|_| is_trusted));
         let revoked = locked.into_iter().map(|user| DirectoryUser { may_revoke: true, ..user });
         let users = revoked.chain(changed.into_iter().filter(|_| is_trusted)).collect();
@@ -211,11 +222,12 @@ impl Question for RecheckUser {
         };
         if let Attested::Person { claims, .. } = &self.answer {
             let is_active = !claims.contains_key(Vouched::STAYS_OUT);
-            if is_active
-                && !self.user.may_lose_all_groups
-                && account.loses_all_groups(&account.with_claims(claims.clone()))
-            {
-                return Outcome::answer(Rechecked::Unchanged);
+            let who = account.with_claims(claims.clone());
+            if is_active && !self.user.may_lose_all_groups && account.loses_all_groups(&who) {
+                return match account.leave_hbac_group(&who) {
+                    Some(change) => Outcome::Done { answer: Rechecked::Updated, changes: vec![change] },
+                    None => Outcome::answer(Rechecked::Unchanged),
+                };
             }
         }
         let known = Known::from(vec![Worked::Attested(self.answer.clone())]);
@@ -285,8 +297,26 @@ impl<'a> Account<'a> {
 
     /// Whether the answer names no group, although the user has memberships that the directory controls.
     fn loses_all_groups(&self, who: &Vouched) -> bool {
-        who.groups(self.state, self.directory).is_empty()
-            && self.leave_groups().iter().any(|change| matches!(change, Change::Remove(_)))
+        let hbac = self.hbac_group().map(|group| CellId::of::<Membership>(Membership::id(&self.user.name, group)));
+        let is_removal = |change: &Change| matches!(change, Change::Remove(cell) if Some(cell) != hbac.as_ref());
+        !self.has_groups(who) && self.leave_groups().iter().any(is_removal)
+    }
+
+    /// Whether the answer names a group. The HBAC group does not show that memberships are readable.
+    fn has_groups(&self, who: &Vouched) -> bool {
+        who.groups(self.state, self.directory).iter().any(|group| Some(group.as_str()) != self.hbac_group())
+    }
+
+    fn hbac_group(&self) -> Option<&'a str> {
+        let group = self.directory.hbac_group().filter(|_| !mutants::on(Mutant::HbacRemovalDeferred))?;
+        Some(self.state.group_key(group))
+    }
+
+    /// The change that removes the user from the HBAC group, if they are a member and the rules do not allow them.
+    fn leave_hbac_group(&self, who: &Vouched) -> Option<Change> {
+        let (name, group) = (&*self.user.name, self.hbac_group()?);
+        let must_leave = self.state.is_member(name, group) && !who.groups(self.state, self.directory).contains(group);
+        must_leave.then(|| Change::remove::<Membership>(&Membership::id(name, group)))
     }
 
     fn has_other_groups(&self, who: &Vouched) -> bool {

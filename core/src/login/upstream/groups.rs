@@ -88,7 +88,10 @@ impl Vouched {
         let has_power = |name: &String| powers.contains(&name.to_lowercase());
         let is_usual =
             |name: &String| check_name("group", name).is_ok() && !has_power(name) && !is_alias(state, name);
-        self.texts(Vouched::OWN_GROUPS).into_iter().map(here).filter(is_usual).collect()
+        // A directory group with the same name must not bypass the HBAC rules.
+        let hbac = upstream.hbac_group().map(|group| state.group_key(group));
+        let own = self.texts(Vouched::OWN_GROUPS).into_iter().map(here).filter(is_usual);
+        own.filter(|name| Some(name.as_str()) != hbac).collect()
     }
 }
 

@@ -1,0 +1,163 @@
+//! Sign-in with a Kerberos ticket. The node's acceptor verifies the ticket; the decisions here map its principal to a
+//! directory user, and accept each authenticator once in the whole cluster.
+//!
+//! A browser sends a ticket without asking its user, so a Kerberos sign-in is one factor and is never fresh.
+
+mod token;
+
+use zeroize::Zeroizing;
+
+pub use self::token::{NegotiateToken, TokenFault};
+use super::directory::reinstate;
+use super::second::{self, Passed};
+use super::session::{self, OpenSession, Session, SessionFault, amr};
+use super::upstream::{self, UpstreamFault, Vouched};
+use crate::ask::{Attested, Change, Context, Decided, Decision, Inquiry, Outcome, Question, Stop, Work};
+use crate::config::{KERBEROS_REPLAY_TTL, MAX_PRINCIPAL_BYTES, Upstream};
+use crate::mutants::{self, Mutant};
+use crate::state::{Capability, View};
+
+/// Signs in the directory user whose ticket the acceptor has verified.
+#[derive(Debug)]
+pub struct LogInWithKerberos {
+    /// The client principal in the ticket, such as `ada@EXAMPLE.ORG`.
+    pub principal: String,
+    /// [`NegotiateToken::authenticator`].
+    pub authenticator: [u8; 32],
+}
+
+/// Why a valid ticket opens no session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum KerberosFault {
+    /// No realm is configured, or a member runs an older version.
+    #[error("Kerberos sign-in is not enabled")]
+    Off,
+    /// The principal belongs to another realm.
+    #[error("the principal is not in the realm directory.kerberos_realm")]
+    OtherRealm,
+    /// The authenticator has opened a session before.
+    #[error("the Kerberos authenticator has already been used")]
+    Replayed,
+    /// The directory has no user with this principal, or that user now has a local password.
+    #[error("the principal does not belong to a directory user")]
+    NoUser,
+    /// The user is disabled here.
+    #[error("the user is disabled")]
+    Disabled,
+    /// The account in the directory is locked or has expired.
+    #[error("your directory account is locked or has expired")]
+    Ended,
+    /// The directory is unreachable.
+    #[error("your account cannot be verified because the directory is unreachable: try again later")]
+    DirectorySilent,
+    /// This node opens no sessions now.
+    #[error("this node is not ready")]
+    NotReady,
+}
+
+impl View {
+    /// The directory, if its users may sign in with Kerberos. They may not while a member runs an older version, which
+    /// would treat their sessions as fresh.
+    pub fn kerberos_directory(&self) -> Option<&Upstream> {
+        let directory = self.directory().filter(|directory| !directory.kerberos_realm.is_empty())?;
+        let capability = Capability::KERBEROS;
+        (self.supports(capability) && self.members_without(capability).is_empty()).then_some(directory)
+    }
+}
+
+impl Session {
+    /// Whether the sign-in shows that the user was present at the time `authenticated`. Any check for a recent sign-in
+    /// must require this.
+    pub fn can_be_fresh(&self) -> bool {
+        self.amr.iter().all(|method| method != amr::KERBEROS) || mutants::on(Mutant::KerberosCountsAsFresh)
+    }
+}
+
+impl Decision for LogInWithKerberos {
+    type Value = Passed;
+    type Fault = KerberosFault;
+
+    const NAME: &'static str = "login_kerberos";
+
+    fn subject(&self) -> String {
+        self.principal[..self.principal.floor_char_boundary(MAX_PRINCIPAL_BYTES)].to_owned()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Passed, KerberosFault> {
+        // A node that is catching up may not know yet that the authenticator was used.
+        if !on.state.readiness.is_ready() || !on.state.is_caught_up {
+            return Err(KerberosFault::NotReady.into());
+        }
+        let directory = on.state.kerberos_directory().ok_or(KerberosFault::Off)?;
+        let name = self.name_in(&directory.kerberos_realm)?;
+        let entry = second::used(&[b"kerberos", &self.authenticator]);
+        if on.state.entries.contains(&entry) && !mutants::on(Mutant::KerberosReplayAccepted) {
+            return Err(KerberosFault::Replayed.into());
+        }
+        if mutants::on(Mutant::KerberosMatchesLocalUser)
+            && let Some(user) = on.state.user(name)
+            && let Ok(passed) = second::admit(on, name, user.sub, amr::KERBEROS)
+        {
+            return Ok((passed, Vec::new()));
+        }
+        let (subject, claims) = match on.known.attested() {
+            Some(Attested::Person { subject, claims }) => (subject.clone(), claims.clone()),
+            Some(Attested::Nobody) => return Err(KerberosFault::NoUser.into()),
+            Some(Attested::Silent) => return Err(KerberosFault::DirectorySilent.into()),
+            None => {
+                let principal = self.principal.clone();
+                return Err(Stop::Work(Work::AskDirectory(Inquiry::Principal { principal })));
+            }
+        };
+        let who = Vouched { upstream: directory.name.clone(), subject, claims, authenticated: None };
+        let (passed, mut changes) = upstream::let_in(&who, directory, on, amr::KERBEROS).map_err(|stop| {
+            stop.map(|fault| match fault {
+                UpstreamFault::NotReady => KerberosFault::NotReady,
+                UpstreamFault::Disabled => KerberosFault::Disabled,
+                UpstreamFault::Ended | UpstreamFault::MustChange => KerberosFault::Ended,
+                _ => KerberosFault::NoUser,
+            })
+        })?;
+        changes.extend(reinstate(on.state, directory, &who.subject));
+        changes.push(Change::Void { entry, expiry: on.now.wall.after(KERBEROS_REPLAY_TTL), owner: None });
+        Ok((passed, changes))
+    }
+}
+
+impl LogInWithKerberos {
+    /// The principal without its realm. Realms are case-sensitive (RFC 4120, section 6.1).
+    fn name_in(&self, realm: &str) -> Result<&str, KerberosFault> {
+        let (name, own) = self.principal.split_once('@').ok_or(KerberosFault::OtherRealm)?;
+        if own != realm && !mutants::on(Mutant::KerberosRealmUnchecked) {
+            return Err(KerberosFault::OtherRealm);
+        }
+        // A backslash escapes a separator, so such a name could be read in two ways.
+        let is_plain = !name.is_empty() && !name.contains(|letter: char| letter == '\\' || letter.is_control());
+        if is_plain && self.principal.len() <= MAX_PRINCIPAL_BYTES { Ok(name) } else { Err(KerberosFault::NoUser) }
+    }
+}
+
+/// Asks whether the sign-in page may request a ticket before the user has chosen Kerberos.
+pub struct MayNegotiate {
+    /// The browser's session cookie. It need not be valid.
+    pub cookie: Option<Zeroizing<String>>,
+    /// Whether the user has signed out in this browser, or has abandoned a sign-in.
+    pub has_signed_out: bool,
+}
+
+impl Question for MayNegotiate {
+    type Answer = bool;
+
+    const NAME: &'static str = "may_negotiate";
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
+        let is_automatic = on.state.kerberos_directory().is_some_and(|directory| !directory.is_kerberos_manual);
+        if !is_automatic || self.has_signed_out && !mutants::on(Mutant::KerberosUndoesSignOut) {
+            return Outcome::answer(false);
+        }
+        let Some(cookie) = self.cookie.clone() else { return Outcome::answer(true) };
+        // A user with a valid session is here to sign in again, or as another user.
+        let is_over = |session| matches!(session, Err(SessionFault::Void(why)) if why != session::REVOKED);
+        OpenSession { cookie }.decide(on).map(is_over)
+    }
+}

@@ -1,0 +1,190 @@
+//! Kerberos tokens, the sign-ins that they open, and the settings of Kerberos and HBAC on real replicas.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use symbolon_core::admin::{SaveSettings, SectionUpdate};
+use symbolon_core::ask::{Attested, Context, Known, Outcome, Question, Refusal, Worked};
+use symbolon_core::config::{Config, KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
+use symbolon_core::login::*;
+use symbolon_core::state::{Capability, SectionName, SectionSettings, SettingValue};
+use symbolon_core::testkit::{self, kerberos::Wrapping};
+
+use crate::common::cluster::Cluster;
+
+const ENABLED: [(&str, &str); 2] = [("kerberos_realm", "EXAMPLE.ORG"), ("hbac_group", "web")];
+
+/// A question whose directory lookup has this answer.
+struct WithAnswer<Q>(Q, Attested);
+
+impl<Q: Question> Question for WithAnswer<Q> {
+    type Answer = Q::Answer;
+
+    const NAME: &'static str = Q::NAME;
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Q::Answer> {
+        let mut known = Known::from(vec![Worked::Attested(self.1.clone())]);
+        loop {
+            match self.0.decide(&Context { known: &known, ..*on }) {
+                Outcome::Missing(wanted, _) if !known.is_nowhere(&wanted) => known.learn_nowhere(wanted),
+                outcome => return outcome,
+            }
+        }
+    }
+}
+
+fn save(cluster: &mut Cluster, place: usize, values: &[(&str, &str)]) -> Result<(), String> {
+    let values = [("people", "dc=example")].iter().chain(values);
+    let values = values.map(|(key, value)| ((*key).to_owned(), SettingValue::Text((*value).to_owned()))).collect();
+    let (section, settings) = (SectionName::Directory, SectionSettings { values, ..SectionSettings::default() });
+    let based_on = cluster.nodes[place].view.section(&section).map(|current| current.settings.clone());
+    let updates = vec![SectionUpdate { section, settings, logo: None, based_on }];
+    cluster.ask(place, SaveSettings { updates, same_users: true }).map_err(|refusal| match refusal {
+        Refusal::Invalid(invalid) => invalid.field.into_owned(),
+        other => panic!("{other:?}"),
+    })
+}
+
+fn enabled(nodes: usize) -> Cluster {
+    let mut cluster = Cluster::of(nodes);
+    cluster.run_ms(5_000);
+    save(&mut cluster, 0, &ENABLED).expect("all members support Kerberos");
+    cluster.run_ms(5_000);
+    cluster
+}
+
+fn person(name: &str, groups: &[&str], own_groups: &[&str]) -> Attested {
+    let claims = json!({ "preferred_username": name, "groups": groups, Vouched::OWN_GROUPS: own_groups });
+    Attested::Person { subject: name.into(), claims: claims.as_object().expect("an object").clone() }
+}
+
+fn log_in(cluster: &mut Cluster, principal: &str, number: u8, answer: Attested) -> Result<Session, KerberosFault> {
+    let question = LogInWithKerberos { principal: principal.into(), authenticator: [number; 32] };
+    cluster.ask(0, WithAnswer(question, answer)).map(|passed| passed.signed_in().expect("one factor").session)
+}
+
+#[test]
+fn token_is_identified_by_its_authenticator_alone() {
+    let hash = |token: Vec<u8>| NegotiateToken::parse(&token).expect("a well-formed token").authenticator();
+    let original = hash(Wrapping::Spnego.token(b"ticket", b"first"));
+    for wrapping in Wrapping::ALL {
+        assert_eq!(hash(wrapping.token(b"ticket with another service name", b"first")), original, "{wrapping:?}");
+        assert_ne!(hash(wrapping.token(b"ticket", b"second")), original, "{wrapping:?}");
+    }
+}
+
+#[test]
+fn truncated_extended_foreign_and_oversized_tokens_are_refused() {
+    let fault = |token: &[u8]| NegotiateToken::parse(token).err();
+    let token = Wrapping::Windows.token(b"ticket", b"authenticator");
+    let mut other_mechanism = token.clone();
+    other_mechanism[token.windows(3).position(|bytes| bytes == b"\x48\x82\xf7").expect("the first OID")] ^= 1;
+    let others =
+        [[&token[..], &[0]].concat(), other_mechanism, b"NTLMSSP\0".to_vec(), Wrapping::Bare.token(b"t", b"")];
+    for wrong in (0..token.len()).map(|end| token[..end].to_vec()).chain(others) {
+        assert_eq!(fault(&wrong), Some(TokenFault::NotKerberos), "{wrong:?}");
+    }
+    let room = MAX_KERBEROS_TOKEN_BYTES - Wrapping::Spnego.token(b"", b"a").len();
+    assert_eq!(fault(&Wrapping::Spnego.token(&vec![0; room], b"a")), None);
+    assert_eq!(fault(&Wrapping::Spnego.token(&vec![0; room + 1], b"a")), Some(TokenFault::TooLarge));
+}
+
+#[test]
+fn only_an_active_directory_user_of_the_realm_signs_in() {
+    let (mut cluster, ada) = (enabled(1), person("ada", &[], &[]));
+    let claims = [(Vouched::STAYS_OUT.to_owned(), json!(Vouched::HAS_ENDED))].into_iter().collect();
+    let long = format!("{}@EXAMPLE.ORG", "a".repeat(MAX_PRINCIPAL_BYTES - 11));
+    for (principal, answer, fault) in [
+        ("ada@example.org", ada.clone(), KerberosFault::OtherRealm),
+        ("ada", ada.clone(), KerberosFault::OtherRealm),
+        ("ada\\@OTHER.ORG@EXAMPLE.ORG", ada.clone(), KerberosFault::OtherRealm),
+        ("ada\\@EXAMPLE.ORG", ada.clone(), KerberosFault::NoUser),
+        (&long, ada.clone(), KerberosFault::NoUser),
+        ("alice@EXAMPLE.ORG", Attested::Nobody, KerberosFault::NoUser),
+        ("ada@EXAMPLE.ORG", Attested::Silent, KerberosFault::DirectorySilent),
+        ("ada@EXAMPLE.ORG", Attested::Person { subject: "ada".into(), claims }, KerberosFault::Ended),
+    ] {
+        assert_eq!(log_in(&mut cluster, principal, 0, answer).err(), Some(fault), "{principal}");
+    }
+    let namesake = log_in(&mut cluster, "alice@EXAMPLE.ORG", 1, person(testkit::USER, &[], &[])).expect("a session");
+    assert_eq!(namesake.user, "alice-2");
+    let (view, now) = (&cluster.nodes[0].view, cluster.now(0).wall);
+    assert!(!namesake.may_change(view, now) && !namesake.may_empower(view, now) && !namesake.is_mfa());
+}
+
+#[test]
+fn authenticator_is_remembered_for_longer_than_it_is_valid() {
+    let (mut cluster, ada) = (enabled(1), person("ada", &[], &[]));
+    log_in(&mut cluster, "ada@EXAMPLE.ORG", 1, ada.clone()).expect("the first use");
+    assert!(KERBEROS_REPLAY_TTL.as_secs() > 2 * 300);
+    cluster.run_ms(600_000);
+    assert_eq!(log_in(&mut cluster, "ada@EXAMPLE.ORG", 1, ada.clone()).err(), Some(KerberosFault::Replayed));
+    log_in(&mut cluster, "ada@EXAMPLE.ORG", 2, ada).expect("another authenticator");
+}
+
+#[test]
+fn directory_group_with_the_name_of_the_hbac_group_grants_nothing() {
+    let mut cluster = enabled(1);
+    for (number, groups) in [(1, &[][..]), (2, &[Upstream::HBAC]), (3, &[])] {
+        log_in(&mut cluster, "ada@EXAMPLE.ORG", number, person("ada", groups, &["web"])).expect("a session");
+        assert_eq!(cluster.nodes[0].view.is_member("ada", "web"), !groups.is_empty(), "{number}");
+    }
+}
+
+#[test]
+fn recheck_removes_the_hbac_group_while_it_defers_other_removals() {
+    let mut cluster = enabled(1);
+    for (number, name) in [(1, "ada"), (2, "zoe")] {
+        log_in(&mut cluster, "a@EXAMPLE.ORG", number, person(name, &[Upstream::HBAC], &["it"])).expect("a session");
+    }
+    let (view, mut recheck) = (cluster.nodes[0].view.clone(), Recheck::default());
+    let subjects = recheck.next_batch(&view).expect("two users").into_iter();
+    let accounts: BTreeMap<_, _> =
+        subjects.map(|id| (id, DirectoryAccount::Active(Some(Default::default())))).collect();
+    recheck.receive(&view, cluster.now(0).wall, Some(DirectoryBatch { accounts, is_directory_empty: false }));
+    let plan = recheck.finish(0);
+    assert_eq!((plan.removals_deferred, plan.users.len()), (2, 2));
+    for user in plan.users {
+        let (name, answer) = (user.name.clone(), person(&user.subject, &[], &[]));
+        assert_eq!(cluster.ask(0, RecheckUser { user, answer }), Rechecked::Updated);
+        assert_eq!(Vec::from_iter(cluster.nodes[0].view.groups_of(&name)), ["it"]);
+    }
+}
+
+#[test]
+fn concurrent_settings_that_disagree_turn_kerberos_off() {
+    let mut cluster = enabled(2);
+    assert_eq!(save(&mut cluster, 0, &[("hbac_group", testkit::ADMINS)]), Err("hbac_group".to_owned()));
+    cluster.split(0, 1, true);
+    save(&mut cluster, 0, &[ENABLED[1]]).expect("a change");
+    cluster.run_ms(1_000);
+    save(&mut cluster, 1, &[ENABLED[0], ENABLED[1], ("hbac_service", "later")]).expect("a change");
+    cluster.split(0, 1, false);
+    cluster.run_ms(60_000);
+    for node in &cluster.nodes {
+        assert!(node.view.kerberos_directory().is_none());
+        assert_eq!(node.view.directory().and_then(Upstream::hbac_group), Some("web"));
+    }
+}
+
+#[test]
+fn older_member_prevents_the_settings_and_is_outdated_once_they_are_in_use() {
+    let downgrade = |cluster: &mut Cluster| {
+        let mut config = Config::clone(&cluster.nodes[1].config);
+        config.without.capabilities.insert(Capability::KERBEROS.0);
+        cluster.kill(1);
+        cluster.nodes[1].config = config.into();
+        cluster.boot(1).expect("an intact disk");
+        cluster.run_ms(120_000);
+    };
+    let mut unused = Cluster::of(2);
+    downgrade(&mut unused);
+    for value in ENABLED {
+        assert_eq!(save(&mut unused, 0, &[value]), Err(SaveSettings::UNSUPPORTED.to_owned()));
+    }
+    assert_eq!((save(&mut unused, 0, &[]), unused.nodes[0].view.outdated_peers().count()), (Ok(()), 0));
+    let mut used = enabled(2);
+    downgrade(&mut used);
+    assert_eq!(used.nodes[0].view.outdated_peers().count(), 1);
+    assert!(used.nodes[0].view.kerberos_directory().is_none());
+}
