@@ -12,16 +12,17 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use common::{Answer, PATIENCE, Process, World, at, free_address};
 use http_body_util::Full;
 use hyper::Request;
-use libgssapi::context::{ClientCtx, CtxFlags};
+use libgssapi::context::{ClientCtx, CtxFlags, SecurityContext};
 use libgssapi::name::Name;
 use libgssapi::oid::{GSS_MECH_SPNEGO, GSS_NT_HOSTBASED_SERVICE};
 use serde_json::{Value, json};
 use symbolon_core::admin::{PeerInfo, joining, welcoming};
 use symbolon_core::crypto::{spki_der_ml_kem, spki_der_p256};
+use symbolon_core::login::NegotiateToken;
 use symbolon_core::replica::IdentityKeys;
 use symbolon_server::crypto::provider as crypto;
-use symbolon_server::directory::kerberos;
-use symbolon_server::runtime::ports::{Ticket, TicketReply};
+use symbolon_server::directory::kerberos::{self, Keytab};
+use symbolon_server::runtime::ports::{Ticket, TicketReply, VerifiedTicket};
 use tempfile::TempDir;
 
 const REALM: &str = "TEST.EXAMPLE";
@@ -206,7 +207,7 @@ fn tickets_are_judged() {
     let done = realm.command(&own.display().to_string(), "all").arg("--ignored").output().expect("it runs");
     let said = [done.stdout, done.stderr].concat();
     let said = String::from_utf8_lossy(&said);
-    assert!(done.status.success() && said.contains("4 passed"), "{said}");
+    assert!(done.status.success() && said.contains("5 passed"), "{said}");
 }
 
 /// A node that wants to join.
@@ -360,4 +361,36 @@ async fn a_ticket_is_good_once_and_for_one_node() {
     let judged = kerberos.accept(token, joining(&newcomer.info)).await;
     assert!(judged.as_ref().is_err_and(|problem| problem.contains("replay")), "{:?}", judged.err());
     world.stop().await;
+}
+
+#[test]
+#[ignore = "tickets_are_judged runs it"]
+fn verifying_process_accepts_a_browser_ticket_only_with_the_right_keytab() {
+    let name = Name::new(b"HTTP@127.0.0.1", Some(GSS_NT_HOSTBASED_SERVICE)).expect("a name");
+    let mut browser = ClientCtx::new(None, name, CtxFlags::GSS_C_MUTUAL_FLAG, Some(GSS_MECH_SPNEGO));
+    let sent = browser.step(None, None).expect("the keytab gives a ticket").expect("a token");
+    let token = NegotiateToken::parse(&sent).expect("a Kerberos token");
+    let all = std::path::PathBuf::from(std::env::var("KRB5_KTNAME").expect("the parent test sets it"));
+    let verify = |keytab: &str| -> Result<VerifiedTicket, String> {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+        command.arg(kerberos::VERIFY_ARGUMENT).env("KRB5_KTNAME", all.with_file_name(keytab));
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the binary runs");
+        child.stdin.take().expect("it is piped").write_all(&token.for_acceptor()).expect("the child reads");
+        serde_json::from_slice(&child.wait_with_output().expect("it ends").stdout).expect("a result")
+    };
+    assert!(verify("127.0.0.2.keytab").is_err());
+    assert!(
+        Keytab::read(&all.with_file_name("127.0.0.2.keytab"))
+            .expect("a keytab")
+            .describe_service("127.0.0.1")
+            .is_err()
+    );
+    Keytab::read(&all.with_file_name("all.keytab"))
+        .expect("a keytab")
+        .describe_service("127.0.0.1")
+        .expect("its key");
+    let VerifiedTicket { principal, output } = verify("127.0.0.1.keytab").expect("a valid ticket");
+    assert!(principal.ends_with(&format!("@{REALM}")), "{principal}");
+    browser.step(Some(&token.reply(&output)), None).expect("the reply authenticates the service");
+    assert!(browser.is_complete());
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use symbolon_core::config::Upstream;
+use symbolon_core::state::text::check_name;
 use zeroize::Zeroizing;
 
 use super::options::{Opt, OptionKind, filled, number};
@@ -55,6 +56,16 @@ pub struct DirectorySettings {
     pub group_branches: Vec<String>,
     /// The time between periodic rechecks of users; zero if there are none.
     pub recheck_interval: Duration,
+    /// The Kerberos realm of the users; empty if they cannot sign in with a ticket.
+    pub kerberos_realm: String,
+    /// The attribute with a user's principal; empty for the default of the kind of server.
+    pub kerberos_attribute: String,
+    pub is_kerberos_manual: bool,
+    /// The group of the users whom the HBAC rules allow; empty if the rules are not read.
+    pub hbac_group: String,
+    pub hbac_service: String,
+    /// The issuer's host, against which the HBAC rules are evaluated. It is not an option.
+    pub hbac_host: String,
     pub nodes: String,
     pub nodes_filter: String,
     pub nodes_attributes: Vec<String>,
@@ -89,9 +100,11 @@ impl DirectorySettings {
             trusts_email: self.trusts_email,
             groups_claim: "groups".to_owned(),
             groups: self.groups.clone(),
+            kerberos_realm: self.kerberos_realm.clone(),
+            is_kerberos_manual: self.is_kerberos_manual,
             ..Upstream::default()
         };
-        (!self.urls.is_empty() && !self.people.is_empty()).then(provider)
+        (!self.urls.is_empty() && !self.people.is_empty()).then(|| provider().with_hbac_group(&self.hbac_group))
     }
 
     /// A warning for the operator if passwords cross the network unencrypted.
@@ -120,6 +133,16 @@ impl DirectorySettings {
         }
         if self.is_plain && !self.urls.iter().any(|url| url.starts_with("ldap://")) {
             found.push(("directory.plain", "requires an ldap:// URL in directory.urls".into()));
+        }
+        let keys = [("directory.kerberos_realm", &self.kerberos_realm), ("directory.hbac_group", &self.hbac_group)];
+        for (key, _) in keys.into_iter().filter(|(_, value)| !value.is_empty() && self.people.is_empty()) {
+            found.push((key, "requires directory.urls and directory.people in the same file".into()));
+        }
+        if self.groups.iter().any(|(_, group)| *group == self.hbac_group) {
+            found.push((
+                "directory.hbac_group",
+                "must not also be the target of a mapping in directory.groups".into(),
+            ));
         }
         found
     }
@@ -328,6 +351,59 @@ pub const OPTIONS: &[Opt] = &[
         },
     },
     Opt {
+        key: "directory.kerberos_realm",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Kerberos realm of the directory's users, such as `EXAMPLE.ORG`. It is case-sensitive. Each node \
+                  also needs `kerberos.keytab`. If empty, Kerberos sign-in is disabled.",
+        set: |s, v| realm(v.text()).map(|realm| s.directory.kerberos_realm = realm),
+    },
+    Opt {
+        key: "directory.kerberos_attribute",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Attribute that contains a user's Kerberos principal, with or without the realm. Users must not be \
+                  able to change it. Defaults to `krbPrincipalName`, or to `sAMAccountName` for Active Directory.",
+        set: |s, v| {
+            let name = v.text();
+            s.directory.kerberos_attribute = if name.is_empty() { name } else { attribute(name)? };
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.kerberos_manual",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether the sign-in page requests a Kerberos ticket only after the user chooses Kerberos, instead \
+                  of automatically.",
+        set: |s, v| {
+            s.directory.is_kerberos_manual = v.flag();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.hbac_group",
+        kind: OptionKind::Text,
+        default: Some(""),
+        meaning: "Symbolon group for the users whom FreeIPA's HBAC rules allow to use `directory.hbac_service` on \
+                  the issuer's host. It is updated at each sign-in and recheck. If empty, the rules are not read.",
+        set: |s, v| {
+            let name = v.text();
+            if !name.is_empty() {
+                check_name("group", &name).map_err(|invalid| invalid.problem)?;
+            }
+            s.directory.hbac_group = name;
+            Ok(())
+        },
+    },
+    Opt {
+        key: "directory.hbac_service",
+        kind: OptionKind::Text,
+        default: Some("symbolon"),
+        meaning: "Name of the HBAC service that represents Symbolon in FreeIPA.",
+        set: |s, v| filled(v.text()).map(|name| s.directory.hbac_service = name),
+    },
+    Opt {
         key: "directory.nodes",
         kind: OptionKind::Text,
         default: Some(""),
@@ -365,6 +441,27 @@ pub const OPTIONS: &[Opt] = &[
         },
     },
 ];
+
+/// The options of the section `kerberos`. They are paths, so they are not among the cluster's settings.
+pub const KERBEROS_OPTIONS: &[Opt] = &[Opt {
+    key: "kerberos.keytab",
+    kind: OptionKind::Path,
+    default: Some(""),
+    meaning: "Keytab with the keys of `HTTP/HOST`, where `HOST` is the issuer's host. All nodes need the same keys. \
+              Requires a binary compiled with the `kerberos` feature. If empty, this node does not offer Kerberos \
+              sign-in.",
+    set: |s, v| {
+        s.kerberos_keytab = v.maybe_path();
+        Ok(())
+    },
+}];
+
+fn realm(text: String) -> Result<String, String> {
+    match text.bytes().all(|byte| byte.is_ascii_graphic() && !b"@/\\:".contains(&byte)) {
+        true => Ok(text),
+        false => Err(format!("{text:?} is not a valid Kerberos realm; expected a value such as EXAMPLE.ORG")),
+    }
+}
 
 fn urls(urls: Vec<String>) -> Result<Vec<String>, String> {
     let is_server = |url: &String| {

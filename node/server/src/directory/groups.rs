@@ -30,6 +30,8 @@ pub(super) struct Groups {
     pub mapped: BTreeSet<String>,
     /// Groups that keep their own names in Symbolon.
     pub own: BTreeSet<String>,
+    /// Whether the HBAC rules allow the user.
+    pub has_hbac_access: bool,
     /// Groups that would keep their names, if those were valid in Symbolon.
     ignored: Vec<String>,
 }

@@ -2,10 +2,15 @@
 //! feature `kerberos`.
 //!
 //! The keys of a host are in its keytab. `KRB5_KTNAME` names another keytab for nodes that verify tickets, and
-//! `KRB5_CLIENT_KTNAME` for a node that requests one.
+//! `KRB5_CLIENT_KTNAME` for a node that requests one. The tickets of users are verified separately, by [`acceptor`].
+
+mod keytab;
+mod sign_in;
 
 use std::sync::Arc;
 
+pub use self::keytab::Keytab;
+pub use self::sign_in::{VERIFY_ARGUMENT, acceptor, verify_standard_input};
 use crate::runtime::ports::Kerberos;
 
 /// The Kerberos implementation, if this build includes one.
@@ -24,11 +29,11 @@ mod gss {
     use libgssapi::credential::{Cred, CredUsage};
     use libgssapi::error::Error;
     use libgssapi::name::Name;
-    use libgssapi::oid::{GSS_MECH_KRB5, GSS_MECH_SPNEGO, GSS_NT_USER_NAME, OidSet};
+    use libgssapi::oid::{GSS_MECH_KRB5, GSS_MECH_SPNEGO, GSS_NT_HOSTBASED_SERVICE, GSS_NT_USER_NAME, OidSet};
     use sha2::{Digest, Sha256};
     use tokio::sync::Semaphore;
 
-    use crate::runtime::ports::{Accepted, Kerberos, Pending, Ticket, TicketReply};
+    use crate::runtime::ports::{Accepted, Kerberos, Pending, Ticket, TicketReply, VerifiedTicket};
 
     /// The most tickets that are requested or verified at one time. Each blocks a thread.
     const AT_ONCE: usize = 2;
@@ -112,6 +117,22 @@ mod gss {
         let answer = answer.map_or_else(Vec::new, |answer| answer.to_vec());
         let sign = Box::new(move |text: &[u8]| Ok(context.get_mic(text).map_err(told)?.to_vec()));
         Ok(Accepted { principal, answer, sign })
+    }
+
+    /// Verifies a user's ticket for any `HTTP` principal in the keytab. Tickets for its other services are rejected.
+    pub(super) fn verify_user(token: &[u8]) -> Result<VerifiedTicket, String> {
+        let service = Name::new(b"HTTP", Some(GSS_NT_HOSTBASED_SERVICE)).map_err(told)?;
+        let mechanisms = OidSet::singleton(GSS_MECH_KRB5).map_err(told)?;
+        let keys = Cred::acquire(Some(&service), None, CredUsage::Accept, Some(&mechanisms)).map_err(told)?;
+        let mut context = ServerCtx::new(Some(keys));
+        let output = context.step(token, None).map_err(told)?.map_or_else(Vec::new, |output| output.to_vec());
+        if !context.is_complete() {
+            return Err("the ticket did not complete authentication".to_owned());
+        }
+        let principal = context.source_name().and_then(|name| name.display_name()).map_err(told)?;
+        let principal =
+            String::from_utf8(principal.to_vec()).map_err(|_| "the principal name is not valid UTF-8".to_owned())?;
+        Ok(VerifiedTicket { principal, output })
     }
 
     /// The messages of a Kerberos error, on one line.

@@ -4,6 +4,7 @@
 mod account_status;
 mod group_cache;
 mod groups;
+mod hbac;
 mod hosts;
 pub mod kerberos;
 mod people;
@@ -45,6 +46,12 @@ pub enum DirectoryError {
     /// The file with the password cannot be read.
     #[error("directory.password_file: {path}: {problem}", path = path.display())]
     Password { path: PathBuf, problem: String },
+    /// A keytab is configured in a build that cannot use it.
+    #[error(
+        "kerberos.keytab: this binary has no Kerberos support: build one with `cargo build --release --features \
+         symbolon-node/kerberos` or `make packages FEATURES=kerberos`, or remove the option"
+    )]
+    NoKerberos,
 }
 
 /// A directory that is asked over LDAP. Each query has a connection of its own.

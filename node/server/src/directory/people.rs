@@ -6,13 +6,16 @@ use std::fmt::Write as _;
 use ldap3::{SearchEntry, ldap_escape};
 use serde_json::{Map, Value, json};
 use symbolon_core::ask::{Attested, Inquiry};
+use symbolon_core::config::Upstream;
 use symbolon_core::login::Vouched;
 use symbolon_core::time::Wall;
 
+use super::hbac::{Hbac, MEMBER_OF};
 use super::server::{LdapSession, ServerKind, bytes, values};
 use super::verdict::BindVerdict;
 use super::{account_status, groups};
 use crate::config;
+use crate::pki::dn::Dn;
 
 /// Asks the directory about somebody.
 pub(super) async fn attest(
@@ -27,6 +30,7 @@ pub(super) async fn attest(
             find(&mut session, settings, username).await?
         }
         Inquiry::Person { subject } => find_again(&mut session, settings, subject).await?,
+        Inquiry::Principal { principal } => find_principal(&mut session, settings, principal).await?,
     };
     let Some(person) = found.filter(account_status::is_person) else { return Ok(Attested::Nobody) };
     let subject = subject(&person, &settings.id)?;
@@ -35,12 +39,13 @@ pub(super) async fn attest(
     if is_over && matches!(inquiry, Inquiry::Person { .. }) {
         return Ok(Attested::Nobody);
     }
-    let groups = groups::of(&mut session, settings, &person).await?;
+    let mut groups = groups::of(&mut session, settings, &person).await?;
+    groups.has_hbac_access = Hbac::read(&mut session, settings).await?.allows(&mut session, &person).await?;
     let person_is = |claims| Ok(Attested::Person { subject: subject.clone(), claims });
     let stays_out = |why: &str| person_is(Map::from_iter([(Vouched::STAYS_OUT.to_owned(), json!(why))]));
     let verdict = match inquiry {
         Inquiry::Password { password, .. } => session.bind(&person.dn, password).await?,
-        Inquiry::Named { .. } | Inquiry::Person { .. } => BindVerdict::Right,
+        Inquiry::Named { .. } | Inquiry::Person { .. } | Inquiry::Principal { .. } => BindVerdict::Right,
     };
     match (verdict, inquiry) {
         (BindVerdict::Refused, _) => {
@@ -94,6 +99,43 @@ async fn find(
     Ok(found.pop().filter(is_theirs))
 }
 
+/// Finds the only user with this Kerberos principal.
+async fn find_principal(
+    session: &mut LdapSession,
+    settings: &config::DirectorySettings,
+    principal: &str,
+) -> Result<Option<SearchEntry>, String> {
+    let Some((name, _)) = principal.split_once('@') else { return Ok(None) };
+    let attribute = match (settings.kerberos_attribute.as_str(), session.kind) {
+        ("", ServerKind::ActiveDirectory) => "sAMAccountName",
+        ("", ServerKind::Ds389 | ServerKind::Usual) => "krbPrincipalName",
+        (attribute, _) => attribute,
+    };
+    let terms = [principal, name].map(|value| (attribute.to_owned(), ldap_escape(value).into_owned()));
+    let attributes = [wanted(settings), vec![attribute]].concat();
+    let found = session.search(&settings.people, &filter(settings, terms.into_iter()), &attributes, 16).await?;
+    let mut found = found.unwrap_or_default();
+    found.retain(|entry| values(entry, attribute).any(|value| is_principal(session.kind, entry, value, principal)));
+    if found.len() > 1 {
+        tracing::warn!(principal, "sign-in rejected: the principal matches more than one directory entry");
+        return Ok(None);
+    }
+    Ok(found.pop())
+}
+
+/// Whether an entry's attribute value denotes this principal. LDAP matching ignores case and spaces, but Kerberos names
+/// are case-sensitive, except in Active Directory.
+fn is_principal(kind: ServerKind, entry: &SearchEntry, value: &str, principal: &str) -> bool {
+    let Some((name, realm)) = principal.split_once('@') else { return false };
+    if kind != ServerKind::ActiveDirectory {
+        return value == principal || value == name;
+    }
+    // A global catalog also has the users of other domains, whose account names may be the same.
+    let domain = Dn::parse(&format!("dc={}", realm.replace('.', ",dc=")));
+    domain.is_some_and(|domain| Some(domain) == Dn::parse(groups::domain(&entry.dn)))
+        && [principal, name].iter().any(|wanted| wanted.to_lowercase() == value.to_lowercase())
+}
+
 /// Finds a person by their permanent identifier in the directory.
 async fn find_again(
     session: &mut LdapSession,
@@ -120,6 +162,7 @@ pub(super) fn id_terms(settings: &config::DirectorySettings, known: &str) -> Str
 pub(super) fn wanted(settings: &config::DirectorySettings) -> Vec<&str> {
     let own = [&settings.id, &settings.groups_attribute].into_iter().chain(&settings.login);
     let all = own.chain(settings.claims.iter().map(|(_, attribute)| attribute)).map(String::as_str);
+    let all = all.chain((!settings.hbac_group.is_empty()).then_some(MEMBER_OF));
     all.chain(account_status::ATTRIBUTES.iter().chain(groups::ATTRIBUTES).copied()).collect()
 }
 
@@ -158,7 +201,34 @@ pub(super) fn claims(
         claims.entry("preferred_username").or_insert_with(|| json!(login));
     }
     claims.insert("email_verified".to_owned(), json!(true));
-    claims.insert("groups".to_owned(), json!(groups.mapped));
+    let mapped = groups.mapped.iter().map(String::as_str).chain(groups.has_hbac_access.then_some(Upstream::HBAC));
+    claims.insert("groups".to_owned(), mapped.collect());
     claims.insert(Vouched::OWN_GROUPS.to_owned(), json!(groups.own));
     claims
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn principal_matches_exactly_or_within_its_active_directory_domain() {
+        use ServerKind::*;
+        let (own, child) = ("CN=Ada,CN=Users,DC=example,DC=org", "CN=Ada,CN=Users,DC=lab,DC=example,DC=org");
+        for (kind, dn, value, expected) in [
+            (Ds389, own, "ada@EXAMPLE.ORG", true),
+            (Ds389, own, "Ada@EXAMPLE.ORG", false),
+            (Ds389, own, "ada@example.org", false),
+            (Usual, own, "ada", true),
+            (Usual, own, "ada@OTHER.ORG", false),
+            (ActiveDirectory, own, "Ada", true),
+            (ActiveDirectory, own, "ada@example.org", true),
+            (ActiveDirectory, own, "adam", false),
+            (ActiveDirectory, child, "ada", false),
+            (ActiveDirectory, child, "ada@example.org", false),
+        ] {
+            let entry = SearchEntry { dn: dn.into(), attrs: Default::default(), bin_attrs: Default::default() };
+            assert_eq!(is_principal(kind, &entry, value, "ada@EXAMPLE.ORG"), expected, "{kind:?} {dn} {value}");
+        }
+    }
 }

@@ -8,6 +8,7 @@ use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_core::login::Vouched;
 use tokio::task::JoinSet;
 
+use super::hbac::Hbac;
 use super::people;
 use super::server::{LdapSession, Servers};
 use crate::config::DirectorySettings;
@@ -54,6 +55,9 @@ async fn check(mut session: LdapSession, given: &DirectorySettings, user: Option
             return Err(format!("the entry {name} in groups does not exist, or the bind account cannot read it"));
         }
     }
+    if let Some(problem) = Hbac::read(&mut session, settings).await?.problem {
+        return Err(format!("cannot read the HBAC rules, so they allow no user: {problem}"));
+    }
     let Some(username) = user else { return Ok("the bind and the search for users succeeded".to_owned()) };
     let (inquiry, now) = (Inquiry::Named { username: username.clone() }, SystemClock::default().now().wall);
     match people::attest(session, settings, &inquiry, now).await? {
@@ -62,7 +66,8 @@ async fn check(mut session: LdapSession, given: &DirectorySettings, user: Option
         }
         Attested::Person { claims, .. } => {
             let listed = |claim: &str| claims.get(claim).and_then(|list| list.as_array()).into_iter().flatten();
-            let mapped = settings.groups.iter().filter(|(theirs, _)| listed("groups").any(|name| name == theirs));
+            let mappings = settings.provider().map(|directory| directory.groups).unwrap_or_default();
+            let mapped = mappings.iter().filter(|(theirs, _)| listed("groups").any(|name| name == theirs));
             let own = listed(Vouched::OWN_GROUPS).filter_map(|name| name.as_str());
             let groups: BTreeSet<&str> = mapped.map(|(_, ours)| ours.as_str()).chain(own).collect();
             Ok(match Vec::from_iter(groups).join(", ").as_str() {

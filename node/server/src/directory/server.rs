@@ -21,6 +21,8 @@ use crate::runtime::task;
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
 /// The result codes for a DN that this server does not have: referral, noSuchObject and invalidDNSyntax.
 const NOT_HERE: [u32; 3] = [10, 32, 34];
+/// The result codes of temporary failures: timeLimitExceeded, busy and unavailable.
+const OVERLOADED: [u32; 3] = [3, 51, 52];
 /// The time limit of one search in a recheck. Sign-ins end earlier, after `directory.timeout_ms`.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// The most entries that one search of [`LdapSession::search_any`] returns.
@@ -39,6 +41,14 @@ pub(super) enum ServerKind {
     /// 389 Directory Server and FreeIPA: `memberOf` names all groups, including nested ones.
     Ds389,
     Usual,
+}
+
+/// Why a search has no result.
+pub(super) enum SearchError {
+    /// The server failed. Another server or a later attempt may succeed.
+    Outage(String),
+    /// The entries do not exist, are hidden from the bind account, or are too many.
+    Unreadable(String),
 }
 
 /// LDAP servers that are replicas of one directory.
@@ -196,6 +206,27 @@ impl LdapSession {
             0 if found.len() <= most => Ok(Some(found)),
             0 | SIZE_LIMIT_EXCEEDED => Ok(None),
             _ => Err(search_failed(base, &result)),
+        }
+    }
+
+    /// Like [`LdapSession::search`], but separates a server that refuses the search, or has too many results, from one
+    /// that is unavailable.
+    pub(super) async fn search_if_readable(
+        &mut self,
+        base: &str,
+        filter: &str,
+        attributes: &[&str],
+        most: usize,
+    ) -> Result<Vec<SearchEntry>, SearchError> {
+        let searched = self.query((base, Scope::Subtree), filter, attributes, most + 1).await;
+        let (found, result) = searched.map_err(SearchError::Outage)?;
+        match result.rc {
+            0 if found.len() <= most => Ok(found),
+            0 | SIZE_LIMIT_EXCEEDED => Err(SearchError::Unreadable(format!(
+                "the search under {base:?} has more than {most} results, or exceeds the server's size limit"
+            ))),
+            code if OVERLOADED.contains(&code) => Err(SearchError::Outage(search_failed(base, &result))),
+            _ => Err(SearchError::Unreadable(search_failed(base, &result))),
         }
     }
 

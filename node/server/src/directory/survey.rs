@@ -7,6 +7,7 @@ use ldap3::SearchEntry;
 use symbolon_core::login::{DirectoryAccount, DirectoryBatch};
 
 use super::group_cache::GroupCache;
+use super::hbac::Hbac;
 use super::server::{LdapSession, Servers};
 use super::{account_status, people};
 use crate::config::DirectorySettings;
@@ -22,6 +23,8 @@ pub(super) struct LdapSurvey {
     session: Option<LdapSession>,
     problems: Vec<String>,
     groups: GroupCache,
+    /// The HBAC rules, once they have been read.
+    hbac: Option<Hbac>,
     /// The mapped groups in which some user was found. They exist even if their entries are not readable.
     used_groups: BTreeSet<String>,
     /// Why groups could not be read. The survey continues without them, so that revocations do not depend on groups.
@@ -37,6 +40,7 @@ impl LdapSurvey {
             session: None,
             problems: Vec::new(),
             groups: GroupCache::default(),
+            hbac: None,
             used_groups: BTreeSet::new(),
             group_problem: None,
         }
@@ -79,6 +83,15 @@ impl LdapSurvey {
             match self.groups.resolve(session, settings, &active).await {
                 Ok(resolved) => groups = resolved,
                 Err(problem) => self.group_problem = Some(problem),
+            }
+        }
+        let hbac = match &mut self.hbac {
+            Some(hbac) => hbac,
+            unread => unread.insert(Hbac::read(session, settings).await?),
+        };
+        for (person, groups) in active.iter().zip(&mut groups) {
+            if let Some(groups) = groups {
+                groups.has_hbac_access = hbac.allows(session, person).await?;
             }
         }
         for (index, person) in active.into_iter().enumerate() {
@@ -133,9 +146,10 @@ impl Survey for LdapSurvey {
 
     fn finish(mut self: Box<Self>) -> Pending<Result<Vec<String>, String>> {
         Box::pin(async move {
-            match self.group_problem.take() {
-                Some(problem) => Err(format!("cannot read the groups in directory.groups: {problem}")),
-                None => self.missing_groups().await,
+            match (self.group_problem.take(), self.hbac.take().and_then(|hbac| hbac.problem)) {
+                (Some(problem), _) => Err(format!("cannot read the groups in directory.groups: {problem}")),
+                (None, Some(problem)) => Err(format!("cannot read the HBAC rules, so they allow no user: {problem}")),
+                (None, None) => self.missing_groups().await,
             }
         })
     }
