@@ -25,7 +25,7 @@ BINARIES = --workspace --bins --test closed_pipe
 MUTANTS = --workspace --features symbolon-core/mutants,symbolon-sim/mutants
 
 # The suites of `make e2e`. Each is a script in node/e2e.
-SUITES = acme alerts apps browser clients helm ldap lifecycle openapi packages proxies upgrade
+SUITES = acme alerts apps browser clients helm kerberos ldap lifecycle openapi packages proxies upgrade
 
 SIM = $(CARGO) run --locked --quiet --release --bin symbolon-sim --
 flag = $(if $(2),--$(1) $(2))
@@ -61,7 +61,7 @@ test: tools ## run every test of the default features
 .PHONY: e2e
 e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS='consent passkey']; without SUITE, list the suites
 	@$(if $(and $(filter 1,$(words $(SUITE))),$(filter $(SUITES),$(SUITE))),,echo 'set SUITE to one of: $(SUITES)' >&2; exit 2)
-	$(CARGO) build --locked $(BINARIES)
+	$(CARGO) build --locked $(BINARIES) $(if $(filter kerberos,$(SUITE)),--features symbolon-node/kerberos)
 	node/e2e/$(strip $(SUITE)) $(ARGS)
 
 .PHONY: check
@@ -83,8 +83,8 @@ fmt: tools ## format all code
 
 .PHONY: packages
 packages: PROFILE = release
-packages: tools ## build archives, .deb files and container images for x86-64 and ARM: make packages [VERSION=1.2.3] [ARCHES=amd64] [PROFILE=demo] [PROGRAM=…]
-	@VERSION='$(VERSION)' ARCHES='$(ARCHES)' PROFILE='$(PROFILE)' PROGRAM='$(PROGRAM)' packages/all
+packages: tools ## build archives, .deb files and container images for x86-64 and ARM: make packages [VERSION=1.2.3] [ARCHES=amd64] [PROFILE=demo] [FEATURES=kerberos] [PROGRAM=…]
+	@VERSION='$(VERSION)' ARCHES='$(ARCHES)' PROFILE='$(PROFILE)' FEATURES='$(FEATURES)' PROGRAM='$(PROGRAM)' packages/all
 
 .PHONY: bench
 bench: build ## run the benchmarks; prints a table and writes target/bench/summary.json

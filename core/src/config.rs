@@ -105,6 +105,15 @@ pub const MAX_INVITATION_USES: u32 = 1000;
 pub const MAX_INVITATION_GROUPS: usize = 32;
 /// The most statements about members in one request.
 pub const MAX_STATEMENTS_AT_ONCE: usize = 16;
+/// The largest `Negotiate` token, in bytes. In base64, it leaves 10 KiB of a request's head for the other headers.
+pub const MAX_KERBEROS_TOKEN_BYTES: usize = 40 << 10;
+/// The longest Kerberos principal of a user, in bytes, including the realm.
+pub const MAX_PRINCIPAL_BYTES: usize = 256;
+/// How long a used Kerberos authenticator is remembered. It is valid for twice the acceptor's `clockskew`, which is
+/// 5 minutes by default.
+pub const KERBEROS_REPLAY_TTL: Duration = Duration::from_secs(3600);
+/// The most enabled HBAC rules for the issuer's host. With more, no rule applies.
+pub const MAX_HBAC_RULES: usize = 1024;
 /// The most pages that are read of each list in the GitHub API. A page has 100 entries.
 pub const MAX_GITHUB_PAGES: usize = 10;
 /// The most lookups of locally missing data that may wait for peers at one time.
@@ -265,6 +274,26 @@ pub struct Upstream {
     pub allows_missing_nonce: bool,
     /// Whether PKCE parameters are omitted, for providers that reject them.
     pub skips_pkce: bool,
+    /// The Kerberos realm of the directory's users; empty if they cannot sign in with a ticket.
+    pub kerberos_realm: String,
+    /// Whether a ticket is requested only after the user has chosen Kerberos on the sign-in page.
+    pub is_kerberos_manual: bool,
+}
+
+impl Upstream {
+    /// The value in the directory's groups claim for a user whom the HBAC rules allow. It is mapped like any other.
+    pub const HBAC: &str = "symbolon:hbac";
+
+    /// Adds the mapping for the users whom the HBAC rules allow, unless `group` is empty.
+    pub fn with_hbac_group(mut self, group: &str) -> Upstream {
+        self.groups.extend((!group.is_empty()).then(|| (Upstream::HBAC.to_owned(), group.to_owned())));
+        self
+    }
+
+    /// The group of the users whom the HBAC rules allow.
+    pub fn hbac_group(&self) -> Option<&str> {
+        self.groups.iter().find(|(value, _)| value == Upstream::HBAC).map(|(_, group)| group.as_str())
+    }
 }
 
 /// The protocol of an upstream provider.

@@ -107,6 +107,15 @@ pub enum Mutant {
     CutoffUnread,
     EndedSessionServed,
     DisabledUserServed,
+    // Kerberos and HBAC.
+    KerberosReplayAccepted,
+    KerberosWrappingHashed,
+    KerberosRealmUnchecked,
+    KerberosMatchesLocalUser,
+    KerberosCountsAsFresh,
+    KerberosUndoesSignOut,
+    DisabledHbacRuleAllows,
+    HbacRemovalDeferred,
     // Apps and devices of people.
     StolenCodeServed,
     RefreshedAfterLogout,

@@ -1,6 +1,8 @@
 //! The parts from which tests and simulations build nodes in one process: a configuration, a disk that is a map, and slow
 //! work that is done at once. It schedules nothing, and a node that serves uses none of it.
 
+pub mod kerberos;
+
 use std::collections::BTreeMap;
 
 use crate::admin::PeerInfo;

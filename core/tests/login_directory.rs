@@ -66,7 +66,7 @@ impl Play {
                 Outcome::Work(Work::AskDirectory(inquiry)) => {
                     self.asked.push(match inquiry {
                         Inquiry::Password { username, .. } | Inquiry::Named { username } => username,
-                        Inquiry::Person { subject } => subject,
+                        Inquiry::Person { subject: name } | Inquiry::Principal { principal: name } => name,
                     });
                     known.learn(Worked::Attested(self.says.clone()));
                 }

@@ -34,6 +34,7 @@ mod login_browser;
 mod login_conflicts;
 mod login_directory;
 mod login_factors;
+mod login_kerberos;
 mod login_labels;
 mod login_links;
 mod login_listed;

@@ -57,6 +57,7 @@ mod identity;
 mod init;
 mod invitation_links;
 mod invited;
+mod kerberos_sign_in;
 mod link_journeys;
 mod lost_files;
 mod mail;

@@ -230,6 +230,8 @@ const WITHOUT_A_LINE: &[&str] = &[
     "is_known_browser",
     "list_session",
     "mail_link",
+    "may_negotiate",
+    "needs_fresh_sign_in",
     "new_passkey_by_link",
     "read_email_link",
     "read_enrolment",

@@ -116,6 +116,7 @@ impl SectionUpdate {
             );
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
         }
+        self.check_kerberos(state)?;
         if !same_users && self.may_change_users(state) {
             let problem = "this change could give existing accounts to other people: confirm that the new server \
                            has the same users with the same IDs";
@@ -128,6 +129,23 @@ impl SectionUpdate {
             original_issuer: self.original_issuer(state),
         };
         Ok(Some(Change::put(self.section.to_string(), &value)?))
+    }
+
+    /// Refuses Kerberos and HBAC while a member would ignore them, and an HBAC group that grants a role.
+    fn check_kerberos(&self, state: &View) -> Result<(), Refusal> {
+        let older = Vec::from_iter(state.members_without(Capability::KERBEROS)).join(", ");
+        if self.settings.uses_kerberos() && !older.is_empty() {
+            let problem = format!(
+                "these nodes run a version without Kerberos sign-in and HBAC rules: {older}. Upgrade them first, or \
+                 expel those that no longer exist"
+            );
+            return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
+        }
+        let group = state.group_key(self.settings.text("hbac_group"));
+        if !group.is_empty() && (group == state.config.admin_group || group == state.config.helper_group) {
+            return Err(Refusal::invalid("hbac_group", "must not be the administrator or help desk group"));
+        }
+        Ok(())
     }
 
     /// Whether existing accounts would be looked up at another server, or by another attribute.

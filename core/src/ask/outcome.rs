@@ -145,6 +145,11 @@ pub enum Inquiry {
         /// The permanent identifier that the directory gave the person.
         subject: String,
     },
+    /// Look up the user with this Kerberos principal.
+    Principal {
+        /// The principal, with a realm that has been checked.
+        principal: String,
+    },
 }
 
 /// What the directory answers.

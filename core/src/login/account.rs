@@ -168,7 +168,7 @@ struct SetUp {
 impl Session {
     /// Whether the user may change their factors and password in this session now.
     pub fn may_change(&self, state: &View, now: Wall) -> bool {
-        self.has_all_factors(state) && now.0 < self.authenticated.0.saturating_add(FRESH_MS)
+        self.can_be_fresh() && self.has_all_factors(state) && now.0 < self.authenticated.0.saturating_add(FRESH_MS)
     }
 
     /// Whether the user showed a second factor at this sign-in, or has none.

@@ -39,7 +39,7 @@ impl Decision for KeepInBrowser {
 impl Session {
     /// Whether the sign-in is recent and complete enough to make secrets, links for others and administrators.
     pub fn may_empower(&self, state: &View, now: Wall) -> bool {
-        self.has_all_factors(state) && now.0 < self.authenticated.0.saturating_add(EMPOWERS_MS)
+        self.can_be_fresh() && self.has_all_factors(state) && now.0 < self.authenticated.0.saturating_add(EMPOWERS_MS)
     }
 }
 

@@ -117,6 +117,10 @@ impl EnrolmentTicket {
     pub(super) fn read(on: &Context<'_>, ticket: &str) -> Result<EnrolmentTicket, Stop<LoginFault>> {
         let ticket: EnrolmentTicket = second::unseal(on, LABEL, ticket)?;
         ticket.first.check(on, ENROLMENT_TTL_MS)?;
+        // Adding a factor requires a fresh sign-in.
+        if ticket.first.first == super::session::amr::KERBEROS {
+            return Err(LoginFault::TooLate.into());
+        }
         Ok(ticket)
     }
 }

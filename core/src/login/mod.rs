@@ -7,6 +7,8 @@ mod browser;
 mod directory;
 mod enrolment;
 mod form_secret;
+pub mod hbac;
+mod kerberos;
 mod link;
 mod listing;
 pub mod operator;
@@ -36,6 +38,7 @@ pub use enrolment::{
     BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, DemandSecondFactor, ENROLMENT_TTL_MS, Enrol, Enrolled,
     Enrolling, EnrolmentProof, FirstFactor, ReadEnrolment, ResumeEnrolment,
 };
+pub use kerberos::{KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault};
 pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
 pub use link::{
     AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,

@@ -34,11 +34,16 @@ pub mod amr {
     pub const SOFTWARE_KEY: &str = "swk";
     /// An upstream provider vouches for the person. No value for this is registered.
     pub const UPSTREAM: &str = "fed";
+    /// A Kerberos ticket. The registered name stands for Windows integrated authentication.
+    pub const KERBEROS: &str = "wia";
     /// An invitation or reset link. A session that began with one serves only that link's page, so apps never see this value.
     pub const LINK: &str = "link";
     /// More than one factor.
     pub const SEVERAL: &str = "mfa";
 }
+
+/// The fault of a session that was ended before it expired.
+pub(super) const REVOKED: &str = "the session was signed out or revoked";
 
 const VERSION: u8 = 2;
 const KEY_ID_END: usize = 17;
@@ -356,7 +361,7 @@ pub(super) fn flaw(view: &View, session: &Session, now: Wall) -> Option<&'static
     let subjects = [Subject::Everybody, Subject::User(&session.user)];
     let is_cut = view.voids(&subjects, &session.known) && !mutants::on(Mutant::CutoffUnread);
     let is_ended = view.entries.contains(&EntryId::session(session.sid)) && !mutants::on(Mutant::EndedSessionServed);
-    (is_cut || is_ended).then_some("the session was signed out or revoked")
+    (is_cut || is_ended).then_some(REVOKED)
 }
 
 fn aad(version_and_key: &[u8], cluster: &str) -> Vec<u8> {

@@ -41,8 +41,8 @@ mod verify;
 #[doc(hidden)]
 pub use authorize::AccessDenied as Turned;
 pub use authorize::{
-    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, PushRequest, Pushed, TakeBack,
-    challenge,
+    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, NeedsFreshSignIn, PushRequest, Pushed,
+    TakeBack, challenge,
 };
 pub use backchannel_logout::NotifyApps;
 pub use browser::{IsKnownBrowser, RememberBrowser};

@@ -17,7 +17,7 @@ const MAX_MERGED_LINES: usize = 100;
 pub(super) const SYNC_USER: &str = "sync_user";
 /// The requests that make such changes. Their names are reserved for the entry of the sign-in itself, which the node
 /// writes only once the user has presented every factor.
-const SIGN_INS: [&str; 3] = ["login", "login_upstream", "passkey_login"];
+const SIGN_INS: [&str; 4] = ["login", "login_upstream", "login_kerberos", "passkey_login"];
 
 /// What a sign-in changes about its user.
 pub(super) struct UserSync {

@@ -49,6 +49,9 @@ impl Capability {
     /// The node enforces the access rules of MCP servers, and accepts client ID metadata documents.
     pub const MCP: Capability = Capability(16);
 
+    /// The node evaluates HBAC rules, and never treats a Kerberos session as a fresh sign-in.
+    pub const KERBEROS: Capability = Capability(17);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -64,6 +67,7 @@ impl Capability {
         Self::LDAP,
         Self::SAML,
         Self::MCP,
+        Self::KERBEROS,
     ];
 }
 

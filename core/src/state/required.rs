@@ -1,7 +1,7 @@
 //! Capabilities that every member needs while a feature is in use. A node without one would ignore the feature
 //! unsafely, so its peers refuse its gossip and its tokens, and raise an alarm.
 
-use super::{Capability, ClusterPolicies, Collection, Member, NodeRecord, View};
+use super::{Capability, ClusterPolicies, Collection, Member, NodeRecord, SectionName, StoredSection, View};
 
 /// Each capability is required while its collection has a member.
 const REQUIRED: &[(Capability, Collection)] = &[(Capability::POLICIES, ClusterPolicies::COLLECTION)];
@@ -9,7 +9,7 @@ const REQUIRED: &[(Capability, Collection)] = &[(Capability::POLICIES, ClusterPo
 impl Collection {
     /// Whether a change to this collection may change the required capabilities.
     pub fn requires_capability(self) -> bool {
-        REQUIRED.iter().any(|(_, collection)| *collection == self)
+        self == StoredSection::COLLECTION || REQUIRED.iter().any(|(_, collection)| *collection == self)
     }
 }
 
@@ -21,7 +21,15 @@ impl View {
                 && record.node != self.identity.node
                 && self.supports(*capability)
                 && self.ids(*collection, "").next().is_some()
-        })
+        }) || self.ignores_kerberos(record)
+    }
+
+    /// Whether the cluster's settings enable Kerberos or HBAC, and a peer's build lacks them.
+    fn ignores_kerberos(&self, record: &NodeRecord) -> bool {
+        !record.capabilities.contains(&Capability::KERBEROS)
+            && record.node != self.identity.node
+            && self.supports(Capability::KERBEROS)
+            && self.section(&SectionName::Directory).is_some_and(|section| section.settings.uses_kerberos())
     }
 
     /// The records of the peers that are refused because they are [outdated](View::is_outdated).

@@ -156,6 +156,11 @@ impl SectionSettings {
         }
     }
 
+    /// Whether these settings of the directory enable Kerberos sign-in or HBAC rules.
+    pub fn uses_kerberos(&self) -> bool {
+        ["kerberos_realm", "hbac_group"].iter().any(|key| self.values.contains_key(*key))
+    }
+
     /// The first of `keys` whose value differs from that in `other`.
     pub fn first_difference<'k>(&self, other: &SectionSettings, keys: &[&'k str]) -> Option<&'k str> {
         keys.iter().copied().find(|key| self.values.get(*key) != other.values.get(*key))

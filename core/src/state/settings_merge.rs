@@ -11,6 +11,9 @@ use crate::time::Wall;
 /// Flags that restrict sign-in, each with its default and its stricter value.
 const TRUST_FLAGS: [(&str, bool, bool); 4] =
     [("trust_email", false, false), ("new_users", true, false), ("pkce", true, true), ("require_nonce", true, true)];
+/// Keys that grant access, each with the keys on which all concurrent values must agree for it to stay set.
+const UNANIMOUS: [(&str, &[&str]); 2] =
+    [("kerberos_realm", &["kerberos_realm", "kerberos_attribute"]), ("hbac_group", &["hbac_group"])];
 /// The name and the issuer of the directory.
 const DIRECTORY: &str = "directory";
 const GITHUB: &str = "https://github.com";
@@ -71,6 +74,11 @@ impl SectionSettings {
                 false => self.values.insert(key.to_owned(), SettingValue::Flag(stricter)),
             };
         }
+        for (key, compared) in UNANIMOUS {
+            if self.first_difference(other, compared).is_some() {
+                self.values.remove(key);
+            }
+        }
         let common = |key: &str| -> Vec<String> {
             self.list(key).iter().filter(|item| other.list(key).contains(item)).cloned().collect()
         };
@@ -103,7 +111,13 @@ impl SectionSettings {
         };
         match section {
             SectionName::Mail | SectionName::Pages => None,
-            SectionName::Directory => Some(Upstream { name: DIRECTORY.into(), issuer: DIRECTORY.into(), ..common }),
+            SectionName::Directory => Some(Upstream {
+                name: DIRECTORY.into(),
+                issuer: DIRECTORY.into(),
+                kerberos_realm: self.text("kerberos_realm").to_owned(),
+                is_kerberos_manual: self.flag("kerberos_manual") == Some(true),
+                ..common.with_hbac_group(self.text("hbac_group"))
+            }),
             SectionName::Upstream(name) => Some(self.upstream(name, common)),
         }
     }

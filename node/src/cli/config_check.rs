@@ -5,9 +5,11 @@ use std::fmt::Display;
 use std::path::Path;
 
 use super::{Failure, identity, print, settings};
+use symbolon_core::config::host_of;
 use symbolon_server::config::{self, Settings};
 use symbolon_server::crypto::provider as crypto;
 use symbolon_server::date::date_time;
+use symbolon_server::directory::kerberos::Keytab;
 use symbolon_server::directory::{self, Ldap};
 use symbolon_server::i18n::Languages;
 use symbolon_server::mail;
@@ -42,7 +44,7 @@ pub(super) fn run(path: &Path) -> Result<(), Failure> {
     print(&format!("{notices}{warnings}{}: {verdict}\n", path.display()))
 }
 
-/// The problems that keep a node with these settings from starting.
+/// The problems that keep a node with these settings from starting, or from using its keytab.
 fn problems(settings: &Settings) -> Vec<String> {
     let Settings { tls_cert, tls_key, identity_file, identity_key, outgoing_ca, .. } = settings;
     let serving = || (!settings.plain).then(|| tls::server(tls_cert, tls_key)).transpose();
@@ -58,6 +60,8 @@ fn problems(settings: &Settings) -> Vec<String> {
         told(tls::for_peers(settings.gossip_ca.as_deref())),
         told(Fetcher::new(outgoing_ca.as_deref(), settings.calls_private_addresses)),
         told(Ldap::of(&settings.directory)),
+        told(directory::kerberos::acceptor(settings)),
+        keytab(settings).and_then(Result::err),
         told(mail::SmtpRelay::of(settings)),
         told(symbolon_server::crypto::identity::load(identity_file, identity_key.as_ref(), &crypto::production())),
         told(node::cluster(settings)),
@@ -68,6 +72,14 @@ fn problems(settings: &Settings) -> Vec<String> {
     // Two ports may use one file, and then the same problem is found twice.
     problems.dedup();
     problems
+}
+
+/// A description of the keys for Kerberos sign-in, or the problem with them. `None` if no keytab is configured.
+fn keytab(settings: &Settings) -> Option<Result<String, String>> {
+    let (path, host) = (settings.kerberos_keytab.as_ref()?, host_of(&settings.issuer));
+    let described = Keytab::read(path).and_then(|keytab| keytab.describe_service(&host));
+    let located = |text: String| format!("kerberos.keytab: {}: {text}", path.display());
+    Some(described.map(located).map_err(located))
 }
 
 /// Flaws for which callers refuse the certificate, or soon will.
@@ -105,6 +117,12 @@ fn acme_report(settings: &Settings) -> (String, Vec<String>) {
 /// Warnings about settings with which a node starts, but which are probably unintended.
 fn notices(settings: &Settings) -> Vec<String> {
     let mut notices = settings.notices.clone();
+    match keytab(settings) {
+        None if !settings.directory.kerberos_realm.is_empty() => {
+            notices.push("directory.kerberos_realm has no effect on this node without kerberos.keytab".to_owned());
+        }
+        keytab => notices.extend(keytab.and_then(Result::ok)),
+    }
     let (users, warnings) = node::users_with_warnings(settings).unwrap_or_default();
     notices.extend(warnings.iter().map(ToString::to_string));
     let administers = |groups: &std::collections::BTreeSet<String>| groups.contains(&settings.admin_group);

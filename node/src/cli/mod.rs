@@ -27,6 +27,7 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use self::ask_password::{ask_new_password, ask_password};
 use symbolon_server::config::{self, Problem, Settings, docs};
 use symbolon_server::crypto::{password, provider as crypto};
+use symbolon_server::directory::kerberos;
 use symbolon_server::i18n as texts;
 
 /// A self-hosted OpenID Connect provider that runs as one node or as a leaderless cluster.
@@ -124,6 +125,9 @@ impl Failure {
 
 /// Runs the command of this process.
 pub fn run() -> ExitCode {
+    if std::env::args_os().nth(1).is_some_and(|argument| argument == kerberos::VERIFY_ARGUMENT) {
+        return kerberos::verify_standard_input();
+    }
     let matches = command().get_matches();
     finish(global_flags::check(&matches).and_then(|output| {
         confirm::check(&matches)?;

@@ -24,6 +24,7 @@ mod hints;
 mod http;
 mod invitations;
 mod isolation;
+mod kerberos;
 mod keys;
 mod ledger;
 mod links;
@@ -53,6 +54,7 @@ use tokio::sync::Mutex;
 
 pub use apps::App;
 pub use http::{Browsers, check_route_table};
+pub use kerberos::ticket_owner;
 pub use ledger::{Ledger, Who};
 pub use providers::directory;
 pub use rechecks::DirectoryState;
@@ -101,6 +103,8 @@ tasks! {
     SignInElsewhere sign_in_elsewhere 1 "a user with the same name as PERSON signs in through an upstream provider",
     SignInByDirectory sign_in_by_directory 1 "a directory user signs in with a password",
     LeaveDirectory leave_directory 1 "a signed-in user is removed from the directory or locked there",
+    SignInWithKerberos sign_in_with_kerberos 1 "a directory user signs in with a Kerberos ticket",
+    ChangeHbacRules change_hbac_rules 1 "the HBAC rules stop allowing two signed-in users",
     EndSessions end_sessions 1 "end all sessions of PERSON",
     EndEverything end_everything 1 "revoke all sessions and tokens in the cluster",
     ChangePassword change_password 1 "PERSON changes their password",
@@ -168,6 +172,7 @@ impl Task {
     pub fn needs_http(self) -> bool {
         use Task::*;
         matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+            || matches!(self, SignInWithKerberos)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }
 }
@@ -179,7 +184,7 @@ pub fn configure(config: &mut Config) {
     config.registration = Registration::Token;
     config.tokens.password_login = App::Wiki.to_string();
     config.upstreams = vec![providers::settings(providers::PROVIDER)];
-    config.directory = Some(providers::settings(providers::DIRECTORY));
+    config.directory = Some(kerberos::directory_settings());
 }
 
 /// Waits until all nodes agree, and runs one errand with the ledger of the run.

@@ -61,10 +61,12 @@ pub fn directory(inquiry: &Inquiry) -> Attested {
         Inquiry::Password { username, password } if [DIRECTORY_PASSWORD, ""].contains(&password.as_str()) => username,
         Inquiry::Password { .. } => return Attested::Nobody,
         Inquiry::Named { username: name } | Inquiry::Person { subject: name } => name,
+        Inquiry::Principal { principal } => return kerberos::by_principal(principal),
     };
     let claim = match name.as_str() {
         "clerk" => ("preferred_username".to_owned(), json!(name)),
         "retired" => (Vouched::STAYS_OUT.to_owned(), json!(Vouched::HAS_ENDED)),
+        name if kerberos::USERS.contains(&name) => return kerberos::entry(name, DirectoryState::Normal),
         _ => return rechecks::entry(name),
     };
     Attested::Person { subject: name.clone(), claims: [claim].into_iter().collect() }

@@ -35,6 +35,8 @@ pub enum DirectoryState {
     EmployeeLeftGroup,
     EmployeeLocked,
     EmployeeRemoved,
+    HbacRuleDisabled,
+    HbacRulesHidden,
 }
 
 impl DirectoryState {
@@ -47,6 +49,7 @@ impl DirectoryState {
                 return Attested::Nobody;
             }
             (EmployeeLeftGroup, EMPLOYEE) => claims["groups"] = json!([]),
+            (_, name) if kerberos::USERS.contains(&name) => return kerberos::entry(name, self),
             _ => {}
         }
         Attested::Person { subject, claims }
@@ -85,7 +88,7 @@ struct Access {
 }
 
 impl Probe {
-    fn opens(&self, cookie: &str) -> bool {
+    pub(super) fn opens(&self, cookie: &str) -> bool {
         self.ask(OpenSession { cookie: cookie.to_owned().into() }).is_ok()
     }
 }
@@ -136,7 +139,7 @@ impl Caller {
         Ok(self.ask(CreateGiven(new_client(&profile)?, given)).await?.id)
     }
 
-    async fn sign_in_to_directory(&self, name: &str) -> Result<LoggedIn> {
+    pub(super) async fn sign_in_to_directory(&self, name: &str) -> Result<LoggedIn> {
         let passed =
             self.ask(LogIn { username: name.into(), password: DIRECTORY_PASSWORD.to_owned().into() }).await?;
         passed.signed_in().context("a second factor is required, but the user has none")
@@ -193,7 +196,7 @@ impl Caller {
 
     /// Changes the directory, and waits for a recheck. In turmoil mode the nodes run it on their own schedule. A bare
     /// replica has no timer for it, so the operation drives it.
-    async fn recheck_with(&self, state: DirectoryState) -> Result<()> {
+    pub(super) async fn recheck_with(&self, state: DirectoryState) -> Result<()> {
         self.replica.await_agreement().await;
         let Some(node) = self.replica.http() else { return self.drive_recheck(state).await };
         self.set_directory(state);

@@ -4,7 +4,7 @@ use super::params::Params;
 use super::progress::{self, Progress};
 use super::pushed::RawParams;
 use super::redirect::Redirect;
-use crate::ask::{Context, Stop};
+use crate::ask::{Context, Outcome, Question, Stop};
 
 /// What a request demands of the sign-in itself.
 #[derive(Clone, Debug, Default)]
@@ -34,5 +34,25 @@ impl Reauthentication {
         let prompts: Vec<&str> = sent.form.get("prompt").unwrap_or_default().split(' ').collect();
         let prompt = ["login", "select_account"].into_iter().filter(|prompt| prompts.contains(prompt)).collect();
         Ok(Reauthentication { prompt, max_age_s: params.max_age_s })
+    }
+}
+
+/// Asks whether an app's authorization request has `prompt=login`, `prompt=select_account` or `max_age`. The answer is
+/// also true for a query that is not a valid request.
+pub struct NeedsFreshSignIn {
+    /// The query of the request.
+    pub query: String,
+}
+
+impl Question for NeedsFreshSignIn {
+    type Answer = bool;
+
+    const NAME: &'static str = "needs_fresh_sign_in";
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
+        match Reauthentication::read(on, &self.query) {
+            Ok(demand) => Outcome::answer(!demand.prompt.is_empty() || demand.max_age_s.is_some()),
+            Err(stop) => stop.outcome(|()| true),
+        }
     }
 }

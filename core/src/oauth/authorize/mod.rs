@@ -11,6 +11,7 @@ mod redirect;
 mod refusal;
 
 pub use consent::{Allow, Asking, TakeBack};
+pub use fresh::NeedsFreshSignIn;
 pub use progress::ConfirmSignIn;
 pub use pushed::{PushRequest, Pushed};
 pub use redirect::App;
@@ -224,6 +225,9 @@ impl AuthorizationRequest<'_> {
 
     /// Whether the person signed in recently enough for this request.
     fn is_fresh(&self, session: &Session) -> bool {
+        if !session.can_be_fresh() {
+            return !self.params.must_ask && self.params.max_age_s.is_none();
+        }
         let age_s = self.on.now.wall.seconds().saturating_sub(session.authenticated.seconds());
         let must_ask = self.params.must_ask || self.params.max_age_s.is_some_and(|most_s| age_s > most_s);
         !must_ask || self.proves_sign_in(session)

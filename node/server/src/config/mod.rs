@@ -105,6 +105,8 @@ pub struct Settings {
     /// The file with each provider's client secret, by provider name. See [`upstreams::with_secrets`].
     pub upstream_secret_files: BTreeMap<String, PathBuf>,
     pub directory: DirectorySettings,
+    /// The keytab for Kerberos sign-in.
+    pub kerberos_keytab: Option<PathBuf>,
     pub log_level: String,
     pub log_json: bool,
     /// The file in which the node records its events, if any.
@@ -226,6 +228,7 @@ impl Settings {
             upstreams: Vec::new(),
             upstream_secret_files: BTreeMap::new(),
             directory: DirectorySettings::default(),
+            kerberos_keytab: None,
             log_level: String::new(),
             log_json: false,
             record_file: None,
@@ -261,6 +264,10 @@ impl Settings {
             found.push(("gossip.heartbeat_ms", "must not be less than gossip.interval_ms".to_owned()));
         }
         found.extend(self.directory.contradictions());
+        let hbac_group = &self.directory.hbac_group;
+        if !hbac_group.is_empty() && [&self.admin_group, &self.helper_group].contains(&hbac_group) {
+            found.push(("directory.hbac_group", "must not be the administrator or help desk group".to_owned()));
+        }
         found.extend(self.mail.contradictions());
         found
     }
@@ -289,6 +296,7 @@ impl Settings {
             &mut self.link.previous_secret_file,
             &mut self.directory.ca,
             &mut self.directory.password_file,
+            &mut self.kerberos_keytab,
             &mut self.mail.ca,
             &mut self.mail.password_file,
             &mut self.mail.oauth.client_secret_file,
@@ -305,6 +313,7 @@ impl Settings {
         if self.issuer.is_empty() {
             self.issuer = self.address.clone();
         }
+        self.directory.hbac_host = core::host_of(&self.issuer);
         self.link.announce(&self.address);
         self.acme.complete(base, &self.issuer, self.listen);
         if let Some(listen) = self.mtls_listen.filter(|_| self.mtls_address.is_empty()) {

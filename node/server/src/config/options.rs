@@ -191,6 +191,7 @@ pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
         .chain(pages::OPTIONS)
         .chain(mail::OPTIONS)
         .chain(directory::OPTIONS)
+        .chain(directory::KERBEROS_OPTIONS)
 }
 
 /// All options except those that are defined in a source file of their own.

@@ -73,6 +73,7 @@ struct App {
     storage: Arc<dyn Storage>,
     blocking_pool: Arc<dyn BlockingPool>,
     kerberos: Option<Arc<dyn Kerberos>>,
+    negotiator: login::kerberos::Negotiator,
     pods: Option<Arc<dyn Pods>>,
     kem_info: limit::Limiter<IpAddr>,
     registrations: limit::Limiter<IpAddr>,
@@ -179,6 +180,7 @@ impl Responder {
             storage: ports.storage,
             blocking_pool: ports.blocking_pool,
             kerberos: ports.kerberos,
+            negotiator: login::kerberos::Negotiator::new(ports.acceptor, key),
             pods: ports.pods,
             kem_info: limit::Limiter::new(gossip::KEM_INFO_BURST, key),
             registrations: limit::Limiter::new(register::BURST, key),
@@ -263,6 +265,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(people::routes())
         .merge(forgot::routes())
         .merge(upstream::routes())
+        .merge(login::kerberos::routes())
         .merge(branding::routes())
         .merge(pages::app_logos::routes())
         .merge(authority::routes())

@@ -135,6 +135,7 @@ texts! {
         for_app(app), for_us, confirm, user_name, password, show_password, hide_password, back_to_app(app), wrong,
         too_many, too_late, no_directory, done, done_lead(link), forgot, ask(helper), stay, stay_for(count)
     }
+    kerberos: Kerberos { button, no_ticket, too_large, rejected, no_user, no_directory, too_many, must_enroll }
     forgot: Forgot {
         title, lead, who, send, back, nobody, too_many, sent, sent_lead(typed), nothing, nothing_lead, ask(helper)
     }
@@ -370,7 +371,9 @@ texts! {
         ca_help, groups, groups_help, trust_email, trust_email_help, plain, plain_help, timeout_ms, timeout_ms_help,
         connections, connections_help, filter, filter_help, login, login_help, id, id_help, claims, claims_help,
         groups_attribute, groups_attribute_help, groups_base, groups_base_help, recheck_interval_s,
-        recheck_interval_s_help, test_user, test_user_help, remove, remove_effect
+        recheck_interval_s_help, kerberos_realm, kerberos_realm_help, kerberos_attribute, kerberos_attribute_help,
+        kerberos_manual, kerberos_manual_help, hbac_group, hbac_group_help, hbac_service, hbac_service_help,
+        test_user, test_user_help, remove, remove_effect
     }
     settings_provider: SettingsProvider {
         lead, form_lead, none, provider, source, in_file, in_cluster, needs_attention, add, edit(name), other,

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use symbolon_core::config::host_of;
+
 use crate::config::{DirectorySettings, MailSettings, Settings};
 use crate::directory::Ldap;
 use crate::mail::SmtpRelay;
@@ -10,7 +12,7 @@ use crate::runtime::ports::{Connector, Directory, Pending, Relay};
 
 /// Creates clients that use the real network.
 pub struct NetworkConnector {
-    /// Only the options that mail needs from outside its section.
+    /// Only the options that mail and the directory need from outside their sections.
     node: Settings,
 }
 
@@ -33,6 +35,7 @@ impl Connector for NetworkConnector {
     }
 
     fn directory(&self, directory: &DirectorySettings) -> Result<Option<Arc<dyn Directory>>, String> {
-        Ldap::of(directory).map_err(|problem| problem.to_string())
+        let directory = DirectorySettings { hbac_host: host_of(&self.node.issuer), ..directory.clone() };
+        Ldap::of(&directory).map_err(|problem| problem.to_string())
     }
 }

@@ -22,15 +22,18 @@ pub enum SignInMethod {
     Provider,
     /// A link with which a person sets a new password or passkey.
     Link,
+    /// A Kerberos ticket.
+    Kerberos,
 }
 
 impl SignInMethod {
-    const ALL: [SignInMethod; 5] = [
+    const ALL: [SignInMethod; 6] = [
         SignInMethod::Password,
         SignInMethod::Directory,
         SignInMethod::Passkey,
         SignInMethod::Provider,
         SignInMethod::Link,
+        SignInMethod::Kerberos,
     ];
 
     fn name(self) -> &'static str {
@@ -40,6 +43,7 @@ impl SignInMethod {
             SignInMethod::Passkey => "passkey",
             SignInMethod::Provider => "provider",
             SignInMethod::Link => "link",
+            SignInMethod::Kerberos => "kerberos",
         }
     }
 
@@ -51,6 +55,7 @@ impl SignInMethod {
             SignInMethod::Passkey => &[OK, "bad_passkey"],
             SignInMethod::Provider => &[OK, "provider_silent"],
             SignInMethod::Link => &[OK],
+            SignInMethod::Kerberos => &[OK, "bad_ticket", "directory_silent"],
         }
     }
 }

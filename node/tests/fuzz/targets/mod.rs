@@ -4,6 +4,7 @@
 //! A target panics when an invariant fails. Its seeds are valid examples, from which callers start.
 #![allow(dead_code, reason = "each caller uses a part")]
 
+mod kerberos;
 mod keys;
 mod members;
 mod peers;
@@ -46,6 +47,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "registration", check: requests::registration, seeds: requests::registrations },
     Target { name: "operator_proof", check: requests::operator_proof, seeds: requests::operator_proofs },
     Target { name: "proxy_header", check: requests::proxy_header, seeds: requests::proxy_headers },
+    Target { name: "negotiate", check: kerberos::token, seeds: kerberos::tokens },
+    Target { name: "keytab", check: kerberos::keytab, seeds: kerberos::keytabs },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
     Target { name: "access_token", check: signed::access_token, seeds: signed::access_tokens },
     Target { name: "client_assertion", check: signed::client_assertion, seeds: signed::client_assertions },

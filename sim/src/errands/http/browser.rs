@@ -12,7 +12,7 @@ pub(super) const LINK: &str = "symbolon_link";
 
 /// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
 /// long as its session, or until the browser closes.
-const COOKIES: [(&str, &str, Option<u64>); 11] = [
+const COOKIES: [(&str, &str, Option<u64>); 12] = [
     (SESSION, "Lax", None),
     (TICKET, "Strict", Some(5 * MINUTE_S)),
     ("symbolon_stays", "Strict", Some(5 * MINUTE_S)),
@@ -24,6 +24,7 @@ const COOKIES: [(&str, &str, Option<u64>); 11] = [
     ("symbolon_earlier_links", "Lax", Some(HOUR_S)),
     ("symbolon_pending", "Lax", Some(DAY_S)),
     ("symbolon_journey", "Lax", Some(HOUR_S)),
+    ("symbolon_signed_out", "Lax", Some(12 * HOUR_S)),
 ];
 
 /// The headers with which browsers submit a form of the issuer's own pages.

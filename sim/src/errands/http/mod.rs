@@ -14,6 +14,7 @@ mod enrolment;
 mod flows;
 mod guessing;
 mod invitations;
+mod kerberos;
 mod mail;
 mod names;
 mod oauth;

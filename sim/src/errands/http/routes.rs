@@ -77,6 +77,7 @@ const PUBLIC: &[Row] = &[
     ("GET", "/ui/sign-in", Public, ""),
     ("GET", "/ui/sign-in/second", Public, ""),
     ("GET", "/ui/sign-in/recovery", Public, ""),
+    ("GET", "/ui/sign-in/kerberos", Public, ""),
     ("GET", "/ui/sign-in/enrol", Public, ""),
     ("GET", "/ui/enrol/{unknown}", Public, ""),
     ("GET", "/ui/consent", Public, ""),

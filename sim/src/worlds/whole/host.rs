@@ -112,6 +112,7 @@ fn ports(place: Arc<Place>, weather: Arc<NetworkFaults>, net: Arc<dyn Net>) -> P
         mail: if place.has_errands { place.outside.clone() } else { Arc::new(Smtp::default()) },
         connector: if place.has_errands { place.outside.clone().connector() } else { Arc::new(OwnPorts) },
         kerberos: None,
+        acceptor: place.has_errands.then(|| place.outside.clone() as _),
         pods: None,
         crypto: place.crypto.clone(),
         observer: Arc::new(Watch(place)),

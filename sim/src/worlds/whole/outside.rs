@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::future::ready;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_core::ask::{Attested, Inquiry};
 use symbolon_server::config::MailSettings;
 use symbolon_server::mail::message::Message;
-use symbolon_server::runtime::ports::{Connector, Directory, Mail, Pending, PendingBatch, Relay, Survey, Unsent};
+use symbolon_server::runtime::ports::{
+    AcceptError, Acceptor, Connector, Directory, Mail, Pending, PendingBatch, Relay, Survey, Unsent, VerifiedTicket,
+};
 
-use crate::errands::DirectoryState;
+use crate::errands::{DirectoryState, ticket_owner};
 
 /// Short, so that an operation can wait for several rechecks.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(300);
@@ -24,6 +26,7 @@ pub struct Outside {
     logout_tokens: Mutex<Vec<String>>,
     directory: Mutex<DirectoryState>,
     surveys: AtomicU64,
+    has_keytab: AtomicBool,
 }
 
 impl Outside {
@@ -49,6 +52,11 @@ impl Outside {
 
     pub fn set_directory(&self, state: DirectoryState) {
         *self.directory.lock().unwrap_or_else(PoisonError::into_inner) = state;
+    }
+
+    /// Installs or removes the node's keytab. Without one, the sign-in page requests no Kerberos ticket.
+    pub fn set_keytab(&self, is_installed: bool) {
+        self.has_keytab.store(is_installed, Ordering::Relaxed);
     }
 
     /// The number of directory surveys that the node has begun.
@@ -82,6 +90,18 @@ impl Connector for Outside {
         let account = mail.server.as_ref().map(|server| (server.host.clone(), mail.password.0.to_string()));
         self.mail_accounts.lock().unwrap_or_else(PoisonError::into_inner).extend(account);
         Ok(None)
+    }
+}
+
+/// Like the production acceptor, it has no replay cache.
+impl Acceptor for Outside {
+    fn has_keys(&self) -> bool {
+        self.has_keytab.load(Ordering::Relaxed)
+    }
+
+    fn verify(&self, token: Vec<u8>) -> Pending<Result<VerifiedTicket, AcceptError>> {
+        let verified = ticket_owner(&token).map(|principal| VerifiedTicket { principal, output: Vec::new() });
+        Box::pin(ready(verified.ok_or_else(|| AcceptError::Rejected("the ticket is forged".to_owned()))))
     }
 }
 

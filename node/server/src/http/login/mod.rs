@@ -7,6 +7,7 @@ pub(super) mod consent;
 pub(super) mod forgot;
 pub(super) mod guesses;
 pub(super) mod invitation;
+pub(super) mod kerberos;
 pub(super) mod link;
 pub(super) mod new_password;
 pub(super) mod pending;

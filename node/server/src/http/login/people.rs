@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 
 use super::session::{MAX_USERNAME_BYTES, SameOrigin, cookie_of, session_cookie};
 use super::sign_in::{Cookies, SignInStep, Visitor};
-use super::{barred, link, pending, second_step, session};
+use super::{barred, kerberos, link, pending, second_step, session};
 use crate::crypto::password::MAX_PASSWORD_BYTES;
 use crate::http::ApiError;
 use crate::http::account::enrolment;
@@ -43,7 +43,7 @@ pub(in crate::http) const MAX_BYTES: usize = 16 << 10;
 pub(in crate::http) fn routes() -> Routes {
     Routes::new()
         .route("/authorize", get(authorize).post(authorize_by_form))
-        .route("/ui/sign-in", get(show).post(sign_in))
+        .route("/ui/sign-in", get(kerberos::sign_in_page).post(sign_in))
         .route("/ui/sign-out", get(ask_to_sign_out).post(sign_out))
         .route("/ui/assets/{name}", get(asset))
         .merge(super::consent::routes())
@@ -78,6 +78,7 @@ struct SignInPage<'a> {
     asks_password: bool,
     /// Whether the page has a button for passkeys.
     offers_passkey: bool,
+    offers_kerberos: bool,
     /// Whether people who forgot their password get a mail.
     has_mail: bool,
     /// Whether the box to stay signed in is ticked; `None` if the page has none.
@@ -174,7 +175,12 @@ async fn authorize_by_form(app: Pages, request: Request) -> Response {
 }
 
 /// The page on which somebody signs in for an app.
-async fn show(app: Pages, peer: ConnectInfo<SocketAddr>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+pub(super) async fn show(
+    app: Pages,
+    peer: ConnectInfo<SocketAddr>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
     let query = query.unwrap_or_default();
     let query = or_account(&query);
     let (visitor, is_ours) = (Visitor::in_browser(&app, peer.ip(), &headers), own_page(query).is_some());
@@ -241,6 +247,7 @@ async fn filled_page(
     problem: Option<Words<'_>>,
 ) -> Response {
     let stays = app.handle.view().lets_people_stay().then_some(stays);
+    let offers_kerberos = !is_signed_in && kerberos::is_offered(app, peer, query).await;
     let form = |client: Option<&oauth::App>, request: &str, username: &str, is_signed_in: bool| {
         let site = app.site();
         let letter = client.map(|client| letter_of(&client.name)).unwrap_or_default();
@@ -269,6 +276,7 @@ async fn filled_page(
             upstreams,
             asks_password,
             offers_passkey,
+            offers_kerberos,
             has_mail,
             stays,
             stay_days,
@@ -486,7 +494,7 @@ async fn end(app: &Pages, session: Option<Session>, mut last: Response) -> Respo
         }
     }
     last.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
-    last
+    kerberos::mark_signed_out(app, last)
 }
 
 pub(in crate::http) async fn asset(Path(name): Path<String>) -> Response {

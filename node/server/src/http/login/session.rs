@@ -125,7 +125,7 @@ fn render(view: &View, session: &Session) -> CurrentSession {
 fn without_cookie(app: &App, mut response: Response) -> Response {
     response.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
+    super::kerberos::mark_signed_out(app, response)
 }
 
 /// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an app at another site sends people

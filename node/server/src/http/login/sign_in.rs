@@ -392,6 +392,7 @@ impl App {
     fn way_of(&self, session: &Session) -> SignInMethod {
         match session.amr.first().map(String::as_str) {
             Some(amr::UPSTREAM) => SignInMethod::Provider,
+            Some(amr::KERBEROS) => SignInMethod::Kerberos,
             Some(amr::HARDWARE_KEY | amr::SOFTWARE_KEY) => SignInMethod::Passkey,
             _ => self.way_of_password(&session.user),
         }

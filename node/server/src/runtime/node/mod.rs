@@ -193,6 +193,7 @@ pub fn production(settings: &Settings) -> Result<Ports, NodeError> {
         mail: Arc::new(Smtp::new(mail::SmtpRelay::of(settings)?)),
         connector: Arc::new(NetworkConnector::new(settings)),
         kerberos: directory::kerberos::of_this_build(),
+        acceptor: directory::kerberos::acceptor(settings)?,
         pods: pods.map(|interface| Arc::new(Arc::new(interface)) as Arc<dyn Pods>),
         observer: Arc::new(Unwatched),
         crypto,

@@ -1,6 +1,7 @@
 //! The interfaces between a node and the world outside: network, disk, clock, entropy, slow work, and observers. A simulation replaces them. The
 //! rest of a node is the same code in production and in simulations, and reaches the world only through them.
 
+mod acceptor;
 mod connector;
 mod probe;
 mod store_error;
@@ -26,6 +27,7 @@ use symbolon_core::time::Now;
 use tokio::sync::mpsc;
 use zeroize::Zeroizing;
 
+pub use self::acceptor::{AcceptError, Acceptor, VerifiedTicket};
 pub use self::connector::{Connector, OwnPorts};
 pub use self::probe::ProbeReport;
 pub use self::store_error::StoreError;
@@ -55,6 +57,8 @@ pub struct Ports {
     pub connector: Arc<dyn Connector>,
     /// The Kerberos implementation, if this build includes one.
     pub kerberos: Option<Arc<dyn Kerberos>>,
+    /// Verifies the Kerberos tickets of users, if this node has a keytab for that.
+    pub acceptor: Option<Arc<dyn Acceptor>>,
     /// Verifies the tokens of Kubernetes pods, if pods may join.
     pub pods: Option<Arc<dyn Pods>>,
     /// Cryptography, secret randomness included.

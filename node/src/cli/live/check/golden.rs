@@ -96,7 +96,11 @@ async fn look_around(check: &Check) -> Result<String, Failure> {
 async fn is_ready(check: &Check, place: &CheckedNode) -> Result<(), String> {
     let readiness = readiness(check, place).await?;
     let reasons: Vec<&str> = readiness.reasons.iter().map(|reason| reason.name.as_str()).collect();
-    if readiness.ready { Ok(()) } else { Err(format!("not ready: {}", reasons.join(", "))) }
+    match readiness.alarms.into_iter().find(|alarm| alarm.name == "kerberos_keytab") {
+        _ if !readiness.ready => Err(format!("not ready: {}", reasons.join(", "))),
+        Some(alarm) => Err(crate::cli::live::show::printable(&alarm.detail)),
+        None => Ok(()),
+    }
 }
 
 impl Golden<'_> {

@@ -123,6 +123,7 @@ impl Teller<'_> {
             "login"
             | "passkey_login"
             | "login_upstream"
+            | "login_kerberos"
             | "second_factor"
             | "password_login"
             | "renew_login"

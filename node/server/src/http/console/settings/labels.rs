@@ -87,6 +87,11 @@ fn directory<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
         "groups_attribute" => [text.groups_attribute(), text.groups_attribute_help()],
         "groups_base" => [text.groups_base(), text.groups_base_help()],
         "recheck_interval_s" => [text.recheck_interval_s(), text.recheck_interval_s_help()],
+        "kerberos_realm" => [text.kerberos_realm(), text.kerberos_realm_help()],
+        "kerberos_attribute" => [text.kerberos_attribute(), text.kerberos_attribute_help()],
+        "kerberos_manual" => [text.kerberos_manual(), text.kerberos_manual_help()],
+        "hbac_group" => [text.hbac_group(), text.hbac_group_help()],
+        "hbac_service" => [text.hbac_service(), text.hbac_service_help()],
         _ => return None,
     })
 }
