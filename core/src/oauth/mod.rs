@@ -42,8 +42,8 @@ mod verify;
 pub use authorize::AccessDenied as Turned;
 pub(crate) use authorize::site_sign_in_url;
 pub use authorize::{
-    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, PushRequest, Pushed, TakeBack,
-    challenge,
+    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, NeedsFreshSignIn, PushRequest, Pushed,
+    TakeBack, challenge,
 };
 pub use backchannel_logout::NotifyApps;
 pub use browser::{IsKnownBrowser, RememberBrowser};

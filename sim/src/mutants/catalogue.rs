@@ -5,7 +5,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
-use super::{api_tokens, app_passwords, forward_auth, invitations, names, policies, settings};
+use super::{api_tokens, app_passwords, forward_auth, invitations, kerberos, names, policies, settings};
 use crate::worlds::quick::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
@@ -16,6 +16,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     api_tokens::BUGS,
     app_passwords::BUGS,
     names::BUGS,
+    kerberos::BUGS,
     invitations::BUGS,
 ];
 

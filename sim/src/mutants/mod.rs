@@ -17,6 +17,7 @@ mod app_passwords;
 mod catalogue;
 mod forward_auth;
 mod invitations;
+mod kerberos;
 mod member;
 mod names;
 mod policies;

@@ -5,6 +5,7 @@
 #![allow(dead_code, reason = "each caller uses a part")]
 
 mod forward_auth;
+mod kerberos;
 mod keys;
 mod members;
 mod peers;
@@ -49,6 +50,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "proxy_header", check: requests::proxy_header, seeds: requests::proxy_headers },
     Target { name: "forward_auth", check: forward_auth::request, seeds: forward_auth::requests },
     Target { name: "origin", check: forward_auth::origin, seeds: forward_auth::origins },
+    Target { name: "negotiate", check: kerberos::token, seeds: kerberos::tokens },
+    Target { name: "keytab", check: kerberos::keytab, seeds: kerberos::keytabs },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
     Target { name: "access_token", check: signed::access_token, seeds: signed::access_tokens },
     Target { name: "client_assertion", check: signed::client_assertion, seeds: signed::client_assertions },

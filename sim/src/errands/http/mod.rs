@@ -16,6 +16,7 @@ mod flows;
 mod forward_auth;
 mod guessing;
 mod invitations;
+mod kerberos;
 mod mail;
 mod names;
 mod oauth;

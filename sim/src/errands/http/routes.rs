@@ -82,6 +82,7 @@ const PUBLIC: &[Row] = &[
     ("GET", "/.symbolon/callback", Public, ""),
     ("GET POST", "/.symbolon/logout", Public, ""),
     ("GET", "/ui/enroll/{unknown}", Public, ""),
+    ("GET", "/ui/sign-in/kerberos", Public, ""),
     ("GET", "/ui/consent", Public, ""),
     ("GET", "/ui/forgot-password", Public, ""),
     ("GET", "/ui/confirm-email/{unknown}", Public, ""),
