@@ -1,0 +1,34 @@
+# This configuration follows Envoy's v3 API, but was not run with Envoy.
+# For a further app on the same port, add its filter chain to the listener, and add its clusters.
+static_resources:
+  listeners:
+    <<listeners>>
+  clusters:
+    - name: <<name>>-app
+      type: STRICT_DNS
+      dns_lookup_family: V4_PREFERRED
+      connect_timeout: 5s
+      load_assignment:
+        cluster_name: <<name>>-app
+        endpoints:
+          - lb_endpoints:
+              <<upstream>>
+      <<upstream_tls>>
+    - name: <<name>>-nodes
+      type: STRICT_DNS
+      dns_lookup_family: V4_PREFERRED
+      connect_timeout: 1s
+      health_checks:
+        - http_health_check: {path: /readyz}
+          interval: 1s
+          no_traffic_interval: 1s
+          timeout: 1s
+          healthy_threshold: 1
+          unhealthy_threshold: 1
+      outlier_detection: {consecutive_5xx: 1, base_ejection_time: 5s, max_ejection_percent: 100}
+      load_assignment:
+        cluster_name: <<name>>-nodes
+        endpoints:
+          - lb_endpoints:
+              <<nodes>>
+      <<node_tls>>

@@ -1,0 +1,51 @@
+http:
+  routers:
+    <<routers>>
+    <<name>>-check:
+      entryPoints: [symbolon]
+      rule: Query(`check`, `<<name>>`)
+      priority: 1000000
+      middlewares: [<<name>>-retry]
+      service: <<name>>-nodes
+    <<name>>-ping:
+      entryPoints: [symbolon]
+      rule: Path(`/ping/<<name>>`)
+      priority: 1000000
+      service: ping@internal
+  middlewares:
+    <<name>>-check:
+      forwardAuth:
+        address: http://127.0.0.1:9180<<endpoint>>/check?check=<<name>>&cookies=app
+        trustForwardHeader: false
+        # Traefik removes these headers from the request, and copies those that the node returns.
+        authResponseHeadersRegex: '<<identity>>'
+        authResponseHeaders: [Authorization, Cookie]
+    # Only forwardAuth can remove headers by pattern, so public paths call Traefik's own ping service.
+    <<name>>-anonymous:
+      forwardAuth:
+        address: http://127.0.0.1:9180/ping/<<name>>
+        trustForwardHeader: false
+        authResponseHeadersRegex: '<<identity>>'
+    <<name>>-retry:
+      retry:
+        attempts: <<attempts>>
+  services:
+    <<name>>-app:
+      loadBalancer:
+        servers:
+          - url: <<upstream>>
+    <<name>>-nodes:
+      loadBalancer:
+        serversTransport: <<name>>-nodes
+        healthCheck:
+          path: /readyz
+          interval: 2s
+          timeout: 1s
+        servers:
+          <<nodes>>
+  serversTransports:
+    <<name>>-nodes:
+      <<node_tls>>
+      forwardingTimeouts:
+        dialTimeout: 1s
+        responseHeaderTimeout: 5s

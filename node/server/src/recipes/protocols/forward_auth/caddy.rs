@@ -1,0 +1,41 @@
+//! The configuration for Caddy 2.
+
+use super::deployment::{AMBIGUOUS, CA_FILE, Deployment, SITE_COOKIE, authority, file, fill, lines, scheme, url};
+use crate::recipes::FilledSetting;
+use crate::recipes::quote::Syntax;
+
+/// It spells out `forward_auth`, whose handling of absent and empty headers differs between versions.
+const SITE: &str = include_str!("../../../../recipes/proxies/caddy.Caddyfile");
+
+/// Matches the URI as it was sent, because Caddy's path matchers decode and clean it first.
+const UNLESS_PUBLIC: &str = "\
+not {
+\tvars_regexp {http.request.orig_uri} `^<<paths>>(?:[?]|$)`
+\tnot vars_regexp {http.request.orig_uri} `(?i)^[^?]*(?:<<ambiguous>>)`
+}";
+
+pub(super) fn files(app: &Deployment) -> Vec<FilledSetting> {
+    let protected = match app.public_pattern() {
+        Some(paths) => fill(UNLESS_PUBLIC, &[("paths", &paths), ("ambiguous", AMBIGUOUS)]),
+        None => "path *".to_owned(),
+    };
+    let node_tls = [
+        app.nodes_use_tls().then(|| format!("tls_timeout 2s\ntls_server_name {}", app.issuer.bare_host())),
+        (app.nodes_use_tls() && app.has_private_ca).then(|| format!("tls_trust_pool file {CA_FILE}")),
+    ];
+    let sites: Vec<String> = app.sites.iter().map(|site| format!("{}://{}", scheme(site), authority(site))).collect();
+    let text = fill(
+        SITE,
+        &[
+            ("name", &app.name),
+            ("nodes", &app.nodes.iter().map(url).collect::<Vec<_>>().join(" ")),
+            ("node_tls", &lines(node_tls.into_iter().flatten())),
+            ("sites", &sites.join(", ")),
+            ("protected", &protected),
+            ("endpoint", &app.endpoint),
+            ("upstream", &url(&app.upstream)),
+            ("cookie", SITE_COOKIE),
+        ],
+    );
+    vec![file(format!("/etc/caddy/apps/{}.caddy", app.label), Syntax::Conf, text)]
+}

@@ -1,0 +1,176 @@
+//! The validated values from which a proxy's configuration is written, and the patterns that all proxies share.
+
+use sha2::{Digest, Sha256};
+use symbolon_core::state::{ProxyOrigin, is_public_path};
+use symbolon_core::uri;
+
+use crate::recipes::FilledSetting;
+use crate::recipes::protocols::Connection;
+use crate::recipes::quote::Syntax;
+
+/// The upstream of an app that has no `upstream_url`.
+pub(super) const DEFAULT_UPSTREAM: &str = "http://127.0.0.1:8080";
+/// Where the proxy reads the certificate of the nodes' private CA.
+pub(super) const CA_FILE: &str = "/etc/symbolon/ca.pem";
+/// The public CAs, on Debian, Ubuntu and Alpine.
+pub(super) const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
+
+/// Matches a path that an app may resolve to another path than the proxy sees. Such a path is never public. The
+/// pattern must be applied without regard to case, and is valid in both RE2 and PCRE.
+pub(super) const AMBIGUOUS: &str = r"[.][.]|//|[;#\x5c\x00-\x1f]|%(?:2[35ef]|3[bf]|5c|[01]|c[01]|u)";
+/// Matches the site's cookie in a `Cookie` header, with one separator.
+pub(super) const SITE_COOKIE: &str =
+    "^(?:__Host-)?symbolon_site[^=;]*=[^;]*;? *|; *(?:__Host-)?symbolon_site[^=;]*=[^;]*";
+
+/// An ID of up to this length can be its own label.
+const MAX_LABEL_BYTES: usize = 32;
+
+/// An app, its sites and the nodes. No value has a character that needs quoting in a proxy's syntax.
+pub(super) struct Deployment {
+    /// Identifies the app in file names.
+    pub(super) label: String,
+    /// The prefix of the names in the configuration. It is unique to the app, so that apps can share a proxy.
+    pub(super) name: String,
+    /// The path of the app's check endpoints, without their last segment.
+    pub(super) endpoint: String,
+    pub(super) sites: Vec<ProxyOrigin>,
+    pub(super) upstream: ProxyOrigin,
+    pub(super) public_paths: Vec<String>,
+    /// The nodes, of which there is at least one. They all have the same scheme.
+    pub(super) nodes: Vec<ProxyOrigin>,
+    /// The issuer's origin. Every node's certificate covers its host.
+    pub(super) issuer: ProxyOrigin,
+    pub(super) has_private_ca: bool,
+}
+
+impl Deployment {
+    /// Validates all values again, because the CLI receives them from a node.
+    pub(super) fn of(connection: &Connection<'_>) -> Result<Deployment, String> {
+        let Connection { id, client, .. } = *connection;
+        let unusable = |value: &str| format!("{value:?} cannot be written into a proxy configuration");
+        let origin = |text: &str| ProxyOrigin::parse(text).ok_or_else(|| unusable(text));
+        let server = |text: &str| match origin(text)? {
+            wildcard if wildcard.wildcard_domain().is_some() => Err(unusable(text)),
+            server => Ok(server),
+        };
+        if let Some(path) = client.public_paths.iter().find(|path| !is_public_path(path)) {
+            return Err(unusable(path));
+        }
+        let sites = client.origins.iter().map(|site| origin(site)).collect::<Result<Vec<_>, _>>()?;
+        let mut nodes = connection.nodes.iter().map(|node| server(node)).collect::<Result<Vec<_>, _>>()?;
+        if sites.is_empty() || nodes.is_empty() {
+            return Err("a proxy configuration requires an origin of the app and the address of a node".to_owned());
+        }
+        // A proxy uses one scheme for a group of servers.
+        if nodes.iter().any(|node| node.is_tls) {
+            nodes.retain(|node| node.is_tls);
+        }
+        let scheme = connection.issuer.split(':').next().unwrap_or_default();
+        let label = label(id);
+        Ok(Deployment {
+            name: format!("symbolon-{label}"),
+            label,
+            endpoint: format!("/forward-auth/{}", uri::encode(id)),
+            sites,
+            upstream: server(client.upstream_url.as_deref().unwrap_or(DEFAULT_UPSTREAM))?,
+            public_paths: client.public_paths.clone(),
+            nodes,
+            issuer: server(&format!("{scheme}://{}", uri::authority(connection.issuer)))?,
+            has_private_ca: connection.ca.is_some(),
+        })
+    }
+
+    pub(super) fn nodes_use_tls(&self) -> bool {
+        self.nodes.iter().all(|node| node.is_tls)
+    }
+
+    /// The CA file that verifies the nodes, for proxies that have no default.
+    pub(super) fn ca_file(&self) -> &'static str {
+        if self.has_private_ca { CA_FILE } else { SYSTEM_CA_FILE }
+    }
+
+    /// How often a proxy tries to reach a node. Concurrent requests share the rotation, so one request may be sent to
+    /// the same node twice.
+    pub(super) fn attempts(&self) -> String {
+        (2 * self.nodes.len()).to_string()
+    }
+
+    /// The sites, grouped by their scheme and port. No group is empty.
+    pub(super) fn listeners(&self) -> Vec<Vec<&ProxyOrigin>> {
+        let mut sites: Vec<&ProxyOrigin> = self.sites.iter().collect();
+        sites.sort_by_key(|site| (site.port, site.is_tls));
+        sites.chunk_by(|one, other| (one.port, one.is_tls) == (other.port, other.is_tls)).map(<[_]>::to_vec).collect()
+    }
+
+    /// A pattern that matches a whole public path, without the query; `None` if the app has none. It must be combined
+    /// with [`AMBIGUOUS`].
+    pub(super) fn public_pattern(&self) -> Option<String> {
+        let pattern = |path: &String| format!("{}{}", literal(path), if path.ends_with('/') { "[^?]*" } else { "" });
+        let patterns: Vec<String> = self.public_paths.iter().map(pattern).collect();
+        (!patterns.is_empty()).then(|| format!("(?:{})", patterns.join("|")))
+    }
+}
+
+/// The ID itself if it is short and plain. Any other ID is abbreviated, and stays unique through its hash. A label has
+/// no dots, and an underscore only before a hash.
+fn label(id: &str) -> String {
+    let is_plain = |char: &char| char.is_ascii_lowercase() || char.is_ascii_digit() || *char == '-';
+    let plain: String = id.chars().filter(is_plain).take(MAX_LABEL_BYTES).collect();
+    if plain == id {
+        return plain;
+    }
+    let hash: String = Sha256::digest(id.as_bytes()).iter().take(6).map(|byte| format!("{byte:02x}")).collect();
+    format!("{plain}_{hash}")
+}
+
+/// A pattern that matches a validated path or DNS name.
+pub(super) fn literal(text: &str) -> String {
+    text.replace('.', "[.]")
+}
+
+/// The host and port, even if the port is the default.
+pub(super) fn socket(origin: &ProxyOrigin) -> String {
+    format!("{}:{}", origin.host, origin.port)
+}
+
+pub(super) fn scheme(origin: &ProxyOrigin) -> &'static str {
+    if origin.is_tls { "https" } else { "http" }
+}
+
+pub(super) fn url(origin: &ProxyOrigin) -> String {
+    format!("{}://{}", scheme(origin), socket(origin))
+}
+
+/// The host and port as a browser sends them in `Host`.
+pub(super) fn authority(origin: &ProxyOrigin) -> String {
+    uri::without_default_port(scheme(origin), &socket(origin)).to_owned()
+}
+
+pub(super) fn lines(lines: impl IntoIterator<Item = String>) -> String {
+    lines.into_iter().collect::<Vec<_>>().join("\n")
+}
+
+/// Replaces each `<<name>>` in a template. A placeholder on a line of its own stands for any number of lines, which
+/// get its indentation.
+pub(super) fn fill(template: &str, values: &[(&str, &str)]) -> String {
+    let values: Vec<(String, &str)> = values.iter().map(|(name, value)| (format!("<<{name}>>"), *value)).collect();
+    let mut text = String::new();
+    for line in template.lines() {
+        match values.iter().find(|(placeholder, _)| placeholder == line.trim_start()) {
+            Some((placeholder, block)) => {
+                let indent = &line[..line.len() - placeholder.len()];
+                text.extend(block.lines().flat_map(|line| [if line.is_empty() { "" } else { indent }, line, "\n"]));
+            }
+            None => {
+                text += &values.iter().fold(line.to_owned(), |line, (name, value)| line.replace(name, value));
+                text.push('\n');
+            }
+        }
+    }
+    text
+}
+
+/// A file, or a part of one, to put at this path.
+pub(super) fn file(path: impl Into<String>, syntax: Syntax, text: String) -> FilledSetting {
+    FilledSetting { place: path.into(), syntax, text, fields: Vec::new() }
+}

@@ -1,0 +1,216 @@
+//! The proxy configurations and recipes of forward auth apps. `node/e2e/forward-auth` runs them in real proxies.
+
+use serde_json::{Map, Value, json};
+use symbolon_core::config::{MAX_PUBLIC_PATH_BYTES, MAX_PUBLIC_PATHS};
+use symbolon_core::state::{AppProtocol, Client, Member};
+use symbolon_server::i18n::recognize;
+use symbolon_server::recipes::protocols::{Connection, NewApp, ProtocolSetup, setup};
+use symbolon_server::recipes::{FilledSetting, Values};
+
+use crate::common::solo::Solo;
+
+const FORMATS: [&str; 5] = ["traefik", "caddy", "nginx", "haproxy", "envoy"];
+const CA: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+/// Characters with a meaning in the syntax of at least one proxy, or in the templates.
+const HOSTILE: [&str; 19] = [
+    "\n", "\r", "\t", " ", "\"", "'", "`", ";", "{", "}", "$", "#", "\\", "%", "(", "|", ",", "<<name>>", "\u{2028}",
+];
+
+fn forward_auth() -> &'static dyn ProtocolSetup {
+    setup(AppProtocol::ForwardAuth).expect("forward auth has a setup")
+}
+
+#[derive(Clone)]
+struct Case {
+    id: String,
+    client: Client,
+    recipe: Option<&'static str>,
+    issuer: String,
+    nodes: Vec<String>,
+    ca: Option<&'static str>,
+}
+
+impl Case {
+    fn wiki() -> Case {
+        let client = Client {
+            name: "Wiki".into(),
+            protect: Some(true),
+            origins: vec!["https://wiki.example.org".into(), "https://*.home.example:8443".into()],
+            upstream_url: Some("http://wiki-app:3000".into()),
+            public_paths: vec!["/share/".into(), "/robots.txt".into()],
+            ..Client::default()
+        };
+        let nodes =
+            ["https://10.0.0.1:8443", "https://n2.example", "https://[fd00::3]:8443"].map(str::to_owned).into();
+        Case {
+            id: "wiki".into(),
+            client,
+            recipe: None,
+            issuer: "https://id.example.org/auth".into(),
+            nodes,
+            ca: Some(CA),
+        }
+    }
+
+    fn with<T>(&self, read: impl FnOnce(&Connection<'_>) -> T) -> T {
+        let Case { id, client, recipe, issuer, nodes, ca } = self;
+        read(&Connection { id, client, recipe: *recipe, secret: "", issuer, nodes, ca: *ca, facts: &Values::new() })
+    }
+
+    fn files(&self, format: &str) -> Result<Vec<FilledSetting>, String> {
+        self.with(|connection| forward_auth().settings(connection, format))
+    }
+
+    fn text(&self, format: &str) -> String {
+        self.files(format).expect(format).into_iter().map(|file| file.text).collect()
+    }
+}
+
+#[test]
+fn every_format_has_all_nodes_sites_and_public_paths() {
+    assert_eq!(Vec::from_iter(forward_auth().formats().iter().map(|format| format.name)), FORMATS);
+    for format in FORMATS {
+        let text = Case::wiki().text(format);
+        assert!(!text.contains("<<"), "{format}: {text}");
+        let text = text.replace("[.]", ".");
+        let nodes = ["10.0.0.1", "n2.example", "fd00::3", "id.example.org", "/etc/symbolon/ca.pem", CA];
+        let app = ["wiki.example.org", ".home.example", "wiki-app", "/share/", "/robots.txt", "/forward-auth/wiki/"];
+        for expected in nodes.into_iter().chain(app) {
+            assert!(text.contains(expected), "{format} lacks {expected}");
+        }
+    }
+}
+
+#[test]
+fn nodes_are_verified_as_their_scheme_and_ca_require() {
+    for format in FORMATS {
+        let public = Case { ca: None, ..Case::wiki() }.text(format);
+        assert!(!public.contains("/etc/symbolon/ca.pem") && public.contains("id.example.org"), "{format}");
+
+        let mut case = Case { nodes: vec!["http://10.0.0.7:8080".into()], ..Case::wiki() };
+        let plain = case.text(format);
+        assert!(plain.contains("10.0.0.7") && !plain.contains("ca.pem") && !plain.contains(CA), "{format}");
+        case.nodes.push("https://10.0.0.8".into());
+        let mixed = case.text(format);
+        assert!(mixed.contains("10.0.0.8") && !mixed.contains("10.0.0.7"), "{format}");
+
+        let by_address = Case { issuer: "https://10.0.0.1:8443".into(), ..Case::wiki() };
+        assert_eq!(by_address.files(format).is_err(), format == "nginx", "{format}");
+    }
+}
+
+#[test]
+fn hostile_values_are_refused_when_stored_and_when_printed() {
+    for hostile in HOSTILE {
+        let changed = |change: fn(&mut Case, &str)| {
+            let mut case = Case::wiki();
+            change(&mut case, hostile);
+            case
+        };
+        let stored = [
+            changed(|case, text| case.client.upstream_url = Some(format!("http://a{text}b:80"))),
+            changed(|case, text| case.client.upstream_url = Some(format!("http://a:80{text}"))),
+            changed(|case, text| case.client.public_paths.push(format!("/a{text}b"))),
+        ];
+        assert!(stored.iter().all(|case| case.client.check().is_err()), "{hostile:?}");
+        let received = [
+            changed(|case, text| case.client.origins.push(format!("https://a{text}b.example"))),
+            changed(|case, text| case.nodes.push(format!("https://a{text}b.example"))),
+        ];
+        for (case, format) in stored.iter().chain(&received).flat_map(|case| FORMATS.map(|format| (case, format))) {
+            assert!(case.files(format).is_err(), "{format}: {hostile:?}");
+        }
+    }
+}
+
+#[test]
+fn any_id_yields_distinct_names_and_no_further_syntax() {
+    let plain = ["ab", "a-b", "a_b", "a.b", "AB", "../ab"].map(str::to_owned);
+    let long = ["a".repeat(100), "a".repeat(101)];
+    let ids = plain.into_iter().chain(long).chain(HOSTILE.map(|text| format!("a{text}b")));
+    let syntax = |text: String| text.replace(|char: char| char.is_ascii_alphanumeric() || "-_.%".contains(char), "");
+    let mut places = std::collections::BTreeSet::new();
+    for id in ids {
+        let case = Case { id: id.clone(), ..Case::wiki() };
+        for format in FORMATS {
+            assert_eq!(syntax(case.text(format)), syntax(Case::wiki().text(format)), "{format}: {id:?}");
+        }
+        let place = case.files("nginx").expect("nginx").remove(0).place;
+        assert!(!place.contains("..") && places.insert(place), "{id:?}");
+    }
+}
+
+#[test]
+fn public_paths_and_upstreams_have_one_form_and_limits() {
+    let accepts = |public_paths: Vec<String>| Client { public_paths, ..Case::wiki().client }.check().is_ok();
+    let of_length = |bytes: usize| vec![format!("/{}", "a".repeat(bytes - 1))];
+    assert!(accepts(of_length(MAX_PUBLIC_PATH_BYTES)) && !accepts(of_length(MAX_PUBLIC_PATH_BYTES + 1)));
+    assert!(accepts(vec!["/a".into(); MAX_PUBLIC_PATHS]) && !accepts(vec!["/a".into(); MAX_PUBLIC_PATHS + 1]));
+    for path in ["/a", "/a/", "/.well-known/acme-challenge/", "/@me/a_b~c.txt"] {
+        assert!(accepts(vec![path.into()]), "{path}");
+    }
+    for path in
+        ["", "/", "//", "a", "/a//b", "/a/../b", "/./a", "/a*", "/a?b", "/ä", "/.symbolon", "/.symbolon/logout"]
+    {
+        assert!(!accepts(vec![path.into()]), "{path}");
+    }
+
+    let accepts = |url: &str| Client { upstream_url: Some(url.into()), ..Case::wiki().client }.check().is_ok();
+    for url in ["http://app", "https://my_app.internal:8443/", "http://[::1]:80", "http://[::1]"] {
+        assert!(accepts(url), "{url}");
+    }
+    for url in [
+        "",
+        "app:80",
+        "ftp://app",
+        "http://",
+        "http://a/b",
+        "http://u@a",
+        "http://*.a",
+        "http://a:0",
+        "http://a:65536",
+    ] {
+        assert!(!accepts(url), "{url}");
+    }
+}
+
+#[test]
+fn every_recipe_is_valid_translated_and_in_the_manual() {
+    let (recipes, manual) = (forward_auth().recipes(), include_str!("../../docs/integrate/forward-auth.md"));
+    assert!(recipes.len() >= 10);
+    for recipe in recipes {
+        let (name, addresses) = (recipe.name, vec!["https://app.example".to_owned()]);
+        assert!(symbolon_server::recipes::known(name).is_none(), "{name} is also an OpenID Connect recipe");
+        let fields = Map::from_iter([("client_name".to_owned(), json!(name))]);
+        let profile = forward_auth().profile(NewApp { id: name, recipe: Some(name), addresses, fields }).expect(name);
+        let client: Client = serde_json::from_value(Value::Object(profile)).expect(name);
+        assert!(client.check().is_ok() && client.upstream_url.is_some(), "{name}");
+        let row =
+            manual.lines().find(|line| line.starts_with("| `") && line.contains(&format!("`{name}`"))).expect(name);
+        assert!(client.public_paths.iter().all(|path| row.contains(&format!("`{path}`"))), "{name}");
+
+        let without = Case { client, ..Case::wiki() };
+        let case = Case { recipe: Some(name), ..without.clone() };
+        assert!(case.files("caddy").expect(name).len() > without.files("caddy").expect(name).len(), "{name}");
+        let notes = case.with(|connection| forward_auth().notes(connection, "envoy"));
+        for sentence in notes.iter().map(String::as_str).chain([recipe.about]) {
+            assert!(recognize(sentence).is_some_and(|found| found.is_current()), "{name}: {sentence}");
+        }
+    }
+}
+
+#[test]
+fn the_command_prints_the_stored_upstream_and_public_paths() {
+    let node = Solo::start("");
+    let upstream = "upstream_url=http://music:4533";
+    node.tells(&["app", "add", "navidrome", "https://music.example.org", upstream], "");
+    let printed =
+        |format: &str| node.tells(&["app", "settings", "navidrome", "--as", format], "")["settings"].to_string();
+    let before = printed("nginx");
+    for expected in ["http://music:4533", "/share/", "ND_EXTAUTH_USERHEADER", "BEGIN CERTIFICATE"] {
+        assert!(before.contains(expected), "{expected}: {before}");
+    }
+    assert!(node.refuses(&["app", "set", "navidrome", "public_paths=/a;b"]).contains("public_paths"));
+    node.tells(&["app", "set", "navidrome", "public_paths="], "");
+    assert!(!printed("nginx").contains("/share/"));
+}
