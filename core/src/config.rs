@@ -26,6 +26,10 @@ pub const MAX_PART_BYTES: usize = 256 << 10;
 pub const MAX_VALUE_BYTES: usize = 64 << 10;
 /// Bytes of one cell id.
 pub const MAX_ID_BYTES: usize = 256;
+/// The most public paths of a forward auth app.
+pub const MAX_PUBLIC_PATHS: usize = 24;
+/// Bytes of one public path.
+pub const MAX_PUBLIC_PATH_BYTES: usize = 64;
 /// Bytes of a node's address.
 pub const MAX_ADDRESS_BYTES: usize = 1024;
 /// Cells of one delta in all parts together, as a receiver stages them.

@@ -5,10 +5,12 @@ use std::path::Path;
 
 fn main() {
     embed("recipes", "toml");
+    embed("recipes/forward-auth", "toml");
     embed("logos", "svg");
 }
 
-/// Writes `FOLDER.rs`, a table of the names and contents of the folder's files with this extension.
+/// Writes `FOLDER.rs`, a table of the names and contents of the folder's files with this extension. A slash in the
+/// folder's path becomes a dash.
 fn embed(folder: &str, extension: &str) {
     println!("cargo::rerun-if-changed={folder}");
     let package = std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo names the folder of the package");
@@ -26,6 +28,6 @@ fn embed(folder: &str, extension: &str) {
     };
     let table: String = names.iter().map(line).collect();
     let out = std::env::var_os("OUT_DIR").expect("cargo names a folder for what is made");
-    let file = Path::new(&out).join(format!("{folder}.rs"));
+    let file = Path::new(&out).join(format!("{}.rs", folder.replace('/', "-")));
     fs::write(file, format!("&[\n{table}]\n")).expect("that folder can be written");
 }

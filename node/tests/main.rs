@@ -79,6 +79,7 @@ mod password_checks;
 mod password_login;
 mod pods;
 mod policies;
+mod proxy_settings;
 mod public_address;
 mod recipe_life_cycle;
 mod recipes;

@@ -46,6 +46,9 @@ fn each_recipe_is_without_mistakes_and_can_be_filled_in() {
     let mut count = 0;
     for file in std::fs::read_dir(folder).expect("the folder is there") {
         let path = file.expect("a file").path();
+        if path.is_dir() {
+            continue;
+        }
         let text = std::fs::read_to_string(&path).expect("text");
         if let Err(mistakes) = read(&text) {
             let lines: Vec<String> = mistakes.iter().map(|mistake| format!("{}:{mistake}", path.display())).collect();

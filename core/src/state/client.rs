@@ -257,6 +257,16 @@ pub struct Client {
     #[cbor(skip_if = "Vec::is_empty")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub origins: Vec<String>,
+    /// The URL at which the reverse proxy reaches the app, such as `http://127.0.0.1:8080`. It is used only in the
+    /// printed proxy configuration.
+    #[n(97)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub upstream_url: Option<String>,
+    /// The paths that the printed proxy configuration exempts from sign-in. A path that ends with a slash is a prefix.
+    #[n(98)]
+    #[cbor(skip_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub public_paths: Vec<String>,
     /// Whether the app reads users and checks passwords over LDAP. The client secret is its bind account's password.
     #[n(78)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -413,6 +423,7 @@ impl Member for Client {
         addresses
             .map(|(field, address)| (field, address.as_deref().unwrap_or_default()))
             .try_for_each(|(field, address)| check_text(field, address, MAX_URI_BYTES))?;
+        super::proxy_target::check(self.upstream_url.as_deref(), &self.public_paths)?;
         self.check_choices()
     }
 }

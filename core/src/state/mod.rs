@@ -33,6 +33,7 @@ pub mod name;
 mod node;
 mod people_index;
 mod policy;
+mod proxy_target;
 mod read;
 mod recovery;
 mod replay_cache;
@@ -89,6 +90,7 @@ pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, TABLE
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub use people_index::PeopleIndex;
 pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};
+pub use proxy_target::{ProxyOrigin, is_public_path};
 pub use read::{TokenKey, User};
 pub use recovery::Unconfirmed;
 pub use replay_cache::{ReplayCache, Seen};

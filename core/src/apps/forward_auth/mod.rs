@@ -4,7 +4,7 @@ use crate::ask::{Change, Context, Refusal};
 use crate::state::Client;
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const FIELDS: &[&str] = &["protect", "origins"];
+pub(super) const FIELDS: &[&str] = &["protect", "origins", "upstream_url", "public_paths"];
 
 /// Normalizes and validates a new or edited app. See [`super::prepare`].
 pub(super) fn prepare(

@@ -10,6 +10,8 @@ the settings to enter in the app, including the client ID and secret. `symbolon 
 again, without the secret; add `--as env` or `--as compose` for another format. To connect an app that has no recipe,
 pass its redirect URI as the URL.
 
+Apps without OpenID Connect support have [forward auth recipes](forward-auth.md#recipes).
+
 The built-in recipes are in `node/server/recipes`. To use your own, run `symbolon app add NAME URL recipe=./FILE.toml`.
 
 The *Tested* column gives the app version and the date of a successful life cycle test by `node/e2e/apps`, which uses

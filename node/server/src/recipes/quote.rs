@@ -24,6 +24,9 @@ pub enum Syntax {
     Sh,
     Toml,
     Yaml,
+    /// The configuration file of a reverse proxy, in which `#` starts a comment.
+    Conf,
+    Lua,
 }
 
 /// The kind of quotes that are open where a value is inserted.
@@ -59,6 +62,7 @@ impl Syntax {
             Syntax::Html => ("<!-- ", " -->"),
             Syntax::Php => ("// ", ""),
             Syntax::Ini => ("; ", ""),
+            Syntax::Lua => ("-- ", ""),
             Syntax::Text | Syntax::Json => ("", ""),
             _ => ("# ", ""),
         }

@@ -67,6 +67,11 @@ impl ProtocolChoice {
         AppKind::Protocol(self.protocol)
     }
 
+    /// Whether the recipe is known not to have been tested with the real app, as no forward auth recipe was.
+    pub(super) fn is_untested(&self) -> bool {
+        self.protocol == AppProtocol::ForwardAuth
+    }
+
     /// The title of the recipe; empty without one.
     pub(super) fn title(&self) -> &'static str {
         self.recipe.as_ref().map_or("", |recipe| recipe.title)
