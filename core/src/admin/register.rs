@@ -15,7 +15,9 @@ use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::oauth::near_miss::{NearMiss, explained};
-use crate::oauth::{BY_SECRET, FOREIGN_ALGORITHMS, Flaw, OAuthError, Proof, VerifiedToken, pairwise, verify};
+use crate::oauth::{
+    BY_SECRET, FOREIGN_ALGORITHMS, Flaw, McpClient, OAuthError, Proof, VerifiedToken, pairwise, verify,
+};
 use crate::state::text::check_address;
 use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub, status};
 
@@ -99,6 +101,16 @@ impl Register {
         Register { document, token: token.map(Zeroizing::new), proof: Proof::default() }
     }
 
+    /// Whether the caller gets a client ID that works only for MCP servers, where it would otherwise be refused.
+    fn is_for_mcp(&self, on: &Context<'_>) -> bool {
+        let is_refused = match on.state.config.registration {
+            Registration::Off => true,
+            Registration::Token => self.token.is_none(),
+            Registration::Open => false,
+        };
+        is_refused && on.state.has_mcp_servers()
+    }
+
     fn is_allowed(&self, on: &Context<'_>) -> Result<(), Stop<OAuthError>> {
         let refused = || invalid_token("registration requires an access token with the scope register_clients");
         match on.state.config.registration {
@@ -132,6 +144,9 @@ impl Decision for Register {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, OAuthError> {
+        if self.is_for_mcp(on) {
+            return Ok((McpClient::register(&self.document)?, Vec::new()));
+        }
         self.is_allowed(on)?;
         let client = Client { created: on.now.wall, ..profile(on, &self.document, &Client::default())? };
         let id = Sub::random(*on.crypto.bytes::<16>()).to_string();

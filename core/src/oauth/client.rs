@@ -37,13 +37,15 @@ pub struct Presentation {
     /// The certificate of its connection.
     pub(super) certificate: Option<Arc<ClientCertificate>>,
     /// Whether the client assertion is used for the first time.
-    assertion: Once,
+    pub(super) assertion: Once,
     /// Caches the decrypted code or token from the request's form.
     pub(super) opened: UnsealCache,
     /// A random id of this request. It stays the same when the request is decided several times.
     tag: OnceLock<[u8; REDEMPTION_BYTES]>,
     /// The login name of the person whose tokens were asked for, once they were found.
     pub(super) person: OnceLock<String>,
+    /// The ID of the MCP server for which tokens were asked for, once it was found.
+    pub(super) mcp_server: OnceLock<String>,
 }
 
 /// The value of an `Authorization` header, which is wiped when dropped and never shown.
@@ -55,7 +57,17 @@ impl Presentation {
         let authorization = authorization.map(|text| AuthorizationHeader(Zeroizing::new(text.to_owned())));
         let (proof, certificate, tag, person) = (None, None, OnceLock::new(), OnceLock::new());
         let (assertion, opened) = (Once::default(), UnsealCache::default());
-        Presentation { authorization, form, proof, certificate, assertion, opened, tag, person }
+        Presentation {
+            authorization,
+            form,
+            proof,
+            certificate,
+            assertion,
+            opened,
+            tag,
+            person,
+            mcp_server: OnceLock::new(),
+        }
     }
 
     /// This request with a DPoP proof.
@@ -73,6 +85,12 @@ impl Presentation {
     /// Eight random bytes that identify this request.
     pub(super) fn tag(&self, on: &Context<'_>) -> [u8; REDEMPTION_BYTES] {
         *self.tag.get_or_init(|| *on.crypto.bytes())
+    }
+
+    /// Like [`Presentation::names`], with the short name of an MCP client.
+    pub(super) fn audit_name(&self) -> String {
+        let mcp_client = self.form.get("client_id").filter(|id| crate::state::McpClientKind::of(id).is_some());
+        mcp_client.map_or_else(|| self.names(), super::mcp::audit_name)
     }
 
     /// The client id in the request, for the audit trail. Nothing is verified.

@@ -6,7 +6,7 @@ use super::claims::{OFFLINE_ACCESS, STANDARD_SCOPES, claims_supported};
 use super::{grants, jose, pairwise};
 use crate::config::{Config, Registration};
 use crate::crypto::JwsAlgorithm;
-use crate::state::ClientAuthMethod;
+use crate::state::{ClientAuthMethod, View};
 
 /// Endpoints that clients call themselves, and so can present a certificate to (RFC 8705, section 5).
 const ALIASED: [&str; 6] = [
@@ -17,6 +17,16 @@ const ALIASED: [&str; 6] = [
     "device_authorization_endpoint",
     "userinfo_endpoint",
 ];
+
+/// The [`discovery`] document, with the features that are enabled while an MCP server is registered.
+pub fn current_discovery(view: &View) -> Value {
+    let mut metadata = discovery(&view.config);
+    if view.has_mcp_servers() {
+        metadata["registration_endpoint"] = format!("{}/register", view.config.issuer.trim_end_matches('/')).into();
+        metadata["client_id_metadata_document_supported"] = true.into();
+    }
+    metadata
+}
 
 /// Served as `oauth-authorization-server` and as `openid-configuration`: the same on every node of a cluster.
 pub fn discovery(config: &Config) -> Value {

@@ -205,7 +205,12 @@ fn is_for(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
 
 /// Whether a token is a client's own, or meant for it. A resource server has the audience that it stands for in its own profile.
 pub(super) fn concerns(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
-    let names = |audience: &String| *audience == *caller.id || caller.client.audience.contains(audience);
+    let resource = &caller.client.mcp_resource;
+    let is_resource =
+        |audience: &str| resource.is_some() && crate::state::canonical_mcp_resource(audience) == *resource;
+    let names = |audience: &String| {
+        *audience == *caller.id || caller.client.audience.contains(audience) || is_resource(audience)
+    };
     let is_meant = match &claims.aud {
         Audience::One(audience) => names(audience),
         Audience::Many(audiences) => audiences.iter().any(names),

@@ -65,6 +65,7 @@ pub struct AccessTokenClaims {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub act: Option<ActClaim>,
     /// For a token from an exchange: the client whose token was the first in the chain. A cutoff of that client voids this token, too.
+    /// For the token of an MCP client: the MCP server's app ID, with the same effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
     /// The key or certificate without which the token is useless.

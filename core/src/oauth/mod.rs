@@ -23,6 +23,7 @@ mod jws;
 mod jwt;
 mod listed;
 mod logout_schedule;
+mod mcp;
 pub(crate) mod near_miss;
 mod once;
 mod outside;
@@ -41,8 +42,8 @@ mod verify;
 #[doc(hidden)]
 pub use authorize::AccessDenied as Turned;
 pub use authorize::{
-    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, PushRequest, Pushed, TakeBack,
-    challenge,
+    AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, McpConsent, PushRequest, Pushed,
+    TakeBack, challenge,
 };
 pub use backchannel_logout::NotifyApps;
 pub use browser::{IsKnownBrowser, RememberBrowser};
@@ -51,7 +52,7 @@ pub use client::{MAX_AUTHORIZATION_BYTES, Presentation};
 pub use device::{
     AnswerDevice, AuthorizeDevice, DeviceAuthorization, DeviceFault, FindDevice, POLL_INTERVAL_S, WaitingDevice,
 };
-pub use discovery::discovery;
+pub use discovery::{current_discovery, discovery};
 pub use dpop::{BadProof, KeyProof, fresh_nonce};
 pub use error::{OAuthError, quotable};
 pub use form::{Form, MAX_FORM_BYTES, MAX_PARAMETERS};
@@ -62,6 +63,8 @@ pub use jws::UnsignedJwt;
 use jws::{chosen, signer_for};
 pub use jwt::{AccessTokenClaims, ActClaim, Audience, Confirmation, MAX_TOKEN_BYTES};
 pub use logout_schedule::LogoutSchedule;
+pub use mcp::McpClient;
+pub(crate) use mcp::is_reserved_scope;
 pub use password_login::{ClaimWish, IssueForLogin, RenewLogin};
 pub use pkeys::pkeys;
 pub use revoke::Revoke;

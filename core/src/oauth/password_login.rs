@@ -204,7 +204,17 @@ fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued,
     let caller = Caller { id: next.client.as_str().into(), client };
     let form = Form::parse(b"").expect("an empty form is one");
     let (opened, tag, person) = (&UnsealCache::default(), *on.crypto.bytes(), &OnceLock::new());
-    let request = GrantRequest { on, caller: &caller, form: &form, opened, signer, bound: None, tag, person };
+    let request = GrantRequest {
+        presentation: None,
+        on,
+        caller: &caller,
+        form: &form,
+        opened,
+        signer,
+        bound: None,
+        tag,
+        person,
+    };
     next.sign_in.judge(&request)?;
     let claims = on.state.claims_of(&next.sign_in.user);
     if !next.wish.is_met(&claims) {

@@ -1,8 +1,8 @@
 //! Revocation (RFC 7009).
 
-use super::client::authenticate;
 use super::grants::refresh_token;
-use super::person::person;
+use super::mcp::authenticate_for_tokens;
+use super::person::{person, unseal};
 use super::verify::{Flaw, Presented, Proof, verify};
 use super::{OAuthError, Presentation, password_login};
 use crate::ask::{Change, Context, Outcome, Question, Stop};
@@ -27,7 +27,7 @@ impl Revoke {
     /// returned for every such token, valid or not, so that nobody learns whether it is valid. `token_type_hint` is not
     /// needed: access tokens have dots, and refresh tokens have none.
     fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<(), OAuthError>>, Stop<OAuthError>> {
-        let caller = authenticate(on, &self.presentation)?;
+        let caller = authenticate_for_tokens(on, &self.presentation)?;
         let token = self.presentation.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
         let void = |changes| Ok(Outcome::Done { answer: Ok(()), changes });
@@ -48,8 +48,13 @@ impl Revoke {
             Ok(verified) => {
                 // A client that revokes too many of one person's tokens loses all its tokens for that person, and no
                 // others.
-                let owner = match person(on, &verified.claims) {
-                    Ok(Some(person)) => Subject::Access { user: &person.name, client: &caller.id }.entry(),
+                // All users of an MCP client share its ID, so its quota must never be charged to the client.
+                let of_mcp = unseal(on, &verified.claims).ok().flatten().filter(|person| person.mcp.is_some());
+                let owner = match of_mcp.map_or_else(|| person(on, &verified.claims), |person| Ok(Some(person))) {
+                    Ok(Some(person)) => {
+                        Subject::Access { user: &person.name, client: person.client_key(&caller.id) }.entry()
+                    }
+                    Ok(None) | Err(_) if on.state.unstored_client(&caller.id).is_some() => return void(Vec::new()),
                     Ok(None) | Err(_) => Subject::Client(&caller.id).entry(),
                 };
                 void(vec![Change::Void { entry: verified.id, expiry: verified.expires, owner: Some(owner) }])
@@ -66,7 +71,7 @@ impl Question for Revoke {
     const NAME: &'static str = "revoke";
 
     fn subject(&self) -> String {
-        self.presentation.names()
+        self.presentation.audit_name()
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {

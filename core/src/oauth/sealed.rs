@@ -26,6 +26,13 @@ pub(super) enum SealedKind {
     IssuerCode,
     /// A refresh token.
     Refresh,
+    /// An authorization code for an MCP server. Older builds would ignore the server's restrictions, so they must not
+    /// be able to open it, nor the two kinds that follow.
+    McpCode,
+    /// A refresh token for an MCP server.
+    McpRefresh,
+    /// The person in an access token for an MCP server.
+    McpPerson,
     /// A device code (RFC 8628).
     Device,
     /// The progress of an authorization request.
@@ -214,6 +221,9 @@ impl SealedKind {
             SealedKind::Code => b"symbolon authorization code v1",
             SealedKind::IssuerCode => b"symbolon issuer-arbitrated authorization code v1",
             SealedKind::Refresh => b"symbolon refresh token v1",
+            SealedKind::McpCode => b"symbolon MCP authorization code v1",
+            SealedKind::McpRefresh => b"symbolon MCP refresh token v1",
+            SealedKind::McpPerson => b"symbolon person of an MCP token v1",
             SealedKind::Device => b"symbolon device code v1",
             SealedKind::Progress => b"symbolon authorization progress v1",
             SealedKind::Pushed => b"symbolon pushed request v1",

@@ -7,9 +7,9 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
-use super::client::authenticate;
 use super::dpop::ProofTarget;
 use super::grants::{ALL, Grant, GrantRequest};
+use super::mcp::authenticate_for_tokens;
 use super::sealed::Unsealed;
 use super::{AccessTokenClaims, Confirmation, OAuthError, Presentation, UnsignedJwt, jwt};
 use crate::ask::{Context, Decided, Decision, Details};
@@ -96,12 +96,13 @@ impl Decision for IssueToken {
     const NAME: &'static str = "token";
 
     fn subject(&self) -> String {
-        self.0.names()
+        self.0.audit_name()
     }
 
     /// Whose token it is.
     fn details(&self, _before: &View) -> Details {
-        self.0.person.get().map(|user| ("user".to_owned(), user.as_str().into())).into_iter().collect()
+        let found = [("user", &self.0.person), ("mcp_server", &self.0.mcp_server)].into_iter();
+        found.filter_map(|(name, value)| Some((name.to_owned(), value.get()?.as_str().into()))).collect()
     }
 
     /// A device that is told to wait was not refused, so the audit trail gets no line about it.
@@ -112,7 +113,7 @@ impl Decision for IssueToken {
     fn judge(&self, on: &Context<'_>) -> Decided<Issued, OAuthError> {
         let IssueToken(presentation) = self;
         let signer = signer(on.state, on.now)?;
-        let caller = authenticate(on, presentation)?;
+        let caller = authenticate_for_tokens(on, presentation)?;
         let form = &presentation.form;
         let name = form.get("grant_type").ok_or_else(|| OAuthError::invalid_request("grant_type is missing"))?;
         let grant = Grant::parse(name).ok_or_else(unsupported)?;
@@ -125,7 +126,8 @@ impl Decision for IssueToken {
         let bound = bound(on, presentation, caller.client)?;
         let Presentation { opened, person, .. } = presentation;
         let (tag, bound) = (presentation.tag(on), bound.as_ref());
-        (grant.issue)(&GrantRequest { on, caller: &caller, form, opened, signer, bound, tag, person })
+        let presentation = Some(presentation);
+        (grant.issue)(&GrantRequest { on, caller: &caller, form, opened, signer, bound, tag, person, presentation })
     }
 }
 

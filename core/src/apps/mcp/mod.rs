@@ -1,22 +1,113 @@
-//! MCP servers, which are registered as protected resources.
+//! MCP servers, which are registered as protected resources. Their clients' requests are decided in `oauth`.
 
 use crate::ask::{Change, Context, Refusal};
-use crate::state::Client;
+use crate::config::{MAX_MCP_CLIENT_ENTRIES, MAX_MCP_RESOURCE_BYTES, MAX_MCP_SCOPE_BYTES, MAX_MCP_SERVERS};
+use crate::oauth::is_reserved_scope;
+use crate::state::text::{check_address, check_redirect_uri};
+use crate::state::{Client, McpServerMark, Subject, View, canonical_mcp_resource};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const FIELDS: &[&str] = &["mcp_resource", "scope"];
+pub(super) const FIELDS: &[&str] =
+    &["mcp_resource", "scope", "access_token_ttl_s", "mcp_clients", "mcp_blocked_clients"];
 
 /// Normalizes and validates a new or edited app. See [`super::prepare`].
 pub(super) fn prepare(
-    _on: &Context<'_>,
-    _id: &str,
+    on: &Context<'_>,
+    id: &str,
     client: Client,
-    _known: Option<&Client>,
+    known: Option<&Client>,
 ) -> Result<(Client, Vec<Change>), Refusal> {
-    Ok((client, Vec::new()))
+    let view = on.state;
+    let resource = resource(view, client.mcp_resource.as_deref().unwrap_or_default())?;
+    let is_new_url = known.is_none_or(|known| known.mcp_resource.as_ref() != Some(&resource));
+    if let Some((other, _)) = view.mcp_servers_at(&resource).first().filter(|_| is_new_url) {
+        return Err(Refusal::invalid("mcp_resource", format!("the MCP server {other} already has this URL")));
+    }
+    check_scopes(&client)?;
+    let mut client = Client {
+        mcp_resource: Some(resource),
+        mcp_clients: client.mcp_clients.as_deref().map(|list| client_list("mcp_clients", list)).transpose()?,
+        mcp_blocked_clients: client_list("mcp_blocked_clients", &client.mcp_blocked_clients)?,
+        ..client
+    };
+    let Some(known) = known else {
+        if view.mcp_servers().count() >= MAX_MCP_SERVERS {
+            let problem = format!("at most {MAX_MCP_SERVERS} MCP servers can be registered: delete one first");
+            return Err(Refusal::invalid("mcp_resource", problem));
+        }
+        return Ok((client, vec![Change::put(id, &McpServerMark {})?]));
+    };
+    keep_concurrent_limits(view, id, &mut client, known);
+    // Without the cutoff, the grants for the former URL would work again if it were restored.
+    Ok((client, Vec::from_iter(is_new_url.then(|| Change::cut_off(Subject::Client(id))))))
 }
 
 /// The further changes when an app is deleted.
-pub(super) fn removal(_on: &Context<'_>, _id: &str, _client: &Client) -> Vec<Change> {
-    Vec::new()
+pub(super) fn removal(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
+    Vec::from_iter(on.state.get::<McpServerMark>(id).map(|_| Change::remove::<McpServerMark>(id)))
+}
+
+fn resource(view: &View, url: &str) -> Result<String, Refusal> {
+    check_address("mcp_resource", url)?;
+    let url = canonical_mcp_resource(url).filter(|url| url.len() <= MAX_MCP_RESOURCE_BYTES && !url.contains('*'));
+    let Some(url) = url else {
+        let problem =
+            format!("must be a URL of at most {MAX_MCP_RESOURCE_BYTES} bytes without a query, fragment or wildcard");
+        return Err(Refusal::invalid("mcp_resource", problem));
+    };
+    // The issuer URL is the default audience of all other tokens.
+    if canonical_mcp_resource(&view.config.issuer).as_ref() == Some(&url) {
+        return Err(Refusal::invalid("mcp_resource", "must be the URL of the MCP server, not the issuer URL"));
+    }
+    Ok(url)
+}
+
+fn check_scopes(client: &Client) -> Result<(), Refusal> {
+    if let Some(name) = client.scopes.iter().find(|name| is_reserved_scope(name)) {
+        let problem = format!("the scope {name} is reserved: list only the MCP server's own scopes");
+        return Err(Refusal::invalid("scope", problem));
+    }
+    if client.scopes.iter().map(|name| name.len() + 1).sum::<usize>() > MAX_MCP_SCOPE_BYTES + 1 {
+        let problem = format!("an MCP server's scopes must not exceed {MAX_MCP_SCOPE_BYTES} bytes in total");
+        return Err(Refusal::invalid("scope", problem));
+    }
+    Ok(())
+}
+
+/// Validates the entries of a client list, and converts hosts to lower case.
+fn client_list(field: &'static str, entries: &[String]) -> Result<Vec<String>, Refusal> {
+    if entries.len() > MAX_MCP_CLIENT_ENTRIES {
+        return Err(Refusal::invalid(field, format!("must contain at most {MAX_MCP_CLIENT_ENTRIES} entries")));
+    }
+    let normalize = |entry: &String| {
+        if entry.contains(":/") {
+            check_redirect_uri(field, entry, true)?;
+            return Ok(entry.clone());
+        }
+        let is_label = |label: &str| {
+            !label.is_empty() && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+        };
+        if entry == "[::1]" || entry.strip_prefix("*.").unwrap_or(entry).split('.').all(is_label) {
+            return Ok(entry.to_ascii_lowercase());
+        }
+        let problem = format!("{entry:?} is not a URL, a host such as app.example or *.example, or the word dynamic");
+        Err(Refusal::invalid(field, problem))
+    };
+    entries.iter().map(normalize).collect()
+}
+
+/// An edit replaces all concurrent profiles. Unless it changes a client list, it keeps the strictest one.
+fn keep_concurrent_limits(view: &View, id: &str, client: &mut Client, known: &Client) {
+    let keeps_allowed = client.mcp_clients == known.mcp_clients;
+    let keeps_blocked = client.mcp_blocked_clients == known.mcp_blocked_clients;
+    for other in view.concurrent_profiles(id) {
+        if let Some(allowed) = other.mcp_clients.as_ref().filter(|_| keeps_allowed) {
+            client.mcp_clients.get_or_insert_with(|| allowed.clone()).retain(|entry| allowed.contains(entry));
+        }
+        for entry in other.mcp_blocked_clients.iter().filter(|_| keeps_blocked) {
+            if !client.mcp_blocked_clients.contains(entry) {
+                client.mcp_blocked_clients.push(entry.clone());
+            }
+        }
+    }
 }

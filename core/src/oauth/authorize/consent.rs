@@ -9,8 +9,9 @@ use super::params::Params;
 use super::progress::{self, Progress};
 use super::pushed::RawParams;
 use super::redirect::{App, Redirect};
+use super::unverified::evictions;
 use super::{Authorization, AuthorizationRequest};
-use crate::ask::{Change, Context, Outcome, Question};
+use crate::ask::{Change, Context, Outcome, Question, Stop};
 use crate::login::{OpenSession, Session};
 use crate::mutants::{self, Mutant};
 use crate::oauth::details;
@@ -33,6 +34,21 @@ pub struct Asking {
     pub details: Vec<(String, String)>,
     /// The query that the consent form has to send back. It proves that this person saw the consent page.
     pub request: String,
+    /// Present if a self-registered client requests an MCP server.
+    pub mcp: Option<McpConsent>,
+}
+
+/// What the consent page shows about a request for an MCP server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct McpConsent {
+    /// The server's display name.
+    pub server: String,
+    /// The server's URL.
+    pub resource: String,
+    /// The host that publishes the client's metadata document, if it has one.
+    pub publisher: Option<String>,
+    /// Whether any program on the user's machine could receive the code.
+    pub is_local: bool,
 }
 
 /// A person allows what the consent page showed.
@@ -55,14 +71,15 @@ impl AuthorizationRequest<'_> {
     /// Answers with a code, or with the consent page if the person has to be asked first.
     pub(super) fn with_consent(&self, session: &Session) -> Outcome<Authorization> {
         let (on, redirect, params) = (self.on, &self.redirect, &self.params);
-        let client = redirect.client;
+        let client = &redirect.client;
         let is_allowed = self.progress.as_ref().is_some_and(|progress| progress.is_allowed_by(session));
         // Authorization details stand for a single act, such as a payment. An earlier consent never covers the next one.
         let asks_always = params.must_consent || redirect.is_open_to_others() || !params.details.is_empty();
         let is_asked = client.consent_required == Some(true) && !mutants::on(Mutant::ConsentUnasked);
         let asks = is_asked || client.is_self_registered == Some(true) || asks_always;
-        let known = on.state.consent(&session.user, redirect.id);
-        if is_allowed || !asks || !asks_always && known.is_some_and(|known| known.covers(&shown(params, redirect))) {
+        let known = on.state.consent(&session.user, &redirect.key);
+        let covers = |known: &Consent| known.covers(&shown(on, session, params, redirect));
+        if is_allowed || !asks || !asks_always && known.is_some_and(covers) {
             return self.code(session);
         }
         let answer = match params.must_not_ask {
@@ -73,7 +90,7 @@ impl AuthorizationRequest<'_> {
             true => Outcome::answer(answer),
             // The person may have given their consent on another node.
             false => {
-                let id = Consent::id(&session.user, redirect.id);
+                let id = Consent::id(&session.user, &redirect.key);
                 Outcome::Missing(on.state.newer(DataKey::Consent(id)), answer)
             }
         }
@@ -90,7 +107,7 @@ impl AuthorizationRequest<'_> {
             let description = on.state.get::<Scope>(name).map(|scope| scope.description.clone()).unwrap_or_default();
             (name.to_owned(), description, known.is_some_and(|known| !known.scopes.contains(name)))
         };
-        let Consent { scopes, claims, .. } = shown(params, redirect);
+        let Consent { scopes, claims, .. } = shown(on, session, params, redirect);
         Authorization::Consent(Box::new(Asking {
             app: redirect.app(),
             place: redirect.place().to_owned(),
@@ -99,17 +116,26 @@ impl AuthorizationRequest<'_> {
             claims,
             details: params.details.iter().map(details::words).collect(),
             request,
+            mcp: params.mcp.as_ref().map(|mcp| McpConsent {
+                server: mcp.name.clone(),
+                resource: mcp.resource.clone(),
+                publisher: redirect.publisher().map(str::to_owned),
+                is_local: crate::uri::is_on_this_machine(redirect.address),
+            }),
         }))
     }
 }
 
 /// The consent that this request asks for, as its page shows it.
-fn shown(params: &Params<'_>, redirect: &Redirect<'_>) -> Consent {
+fn shown(on: &Context<'_>, session: &Session, params: &Params<'_>, redirect: &Redirect<'_>) -> Consent {
     let texts = |texts: &[String]| texts.iter().cloned().collect::<BTreeSet<_>>();
     Consent {
         scopes: params.scope.split(' ').filter(|name| !name.is_empty()).map(str::to_owned).collect(),
         claims: &texts(&params.told.userinfo) | &texts(&params.told.id_token),
-        resources: texts(&params.resources),
+        resources: match &params.mcp {
+            Some(mcp) => mcp.consent_entries(on.state, &session.user),
+            None => texts(&params.resources),
+        },
         addresses: [redirect.address.to_owned()].into(),
         ..Consent::default()
     }
@@ -135,25 +161,50 @@ impl Question for Allow {
             return none();
         };
         let Ok(sent) = RawParams::read(on, query, true) else { return none() };
-        let Ok(redirect) = Redirect::read(on, &sent.form) else { return none() };
+        let redirect = match Redirect::read(on, &sent.form) {
+            Ok(redirect) => redirect,
+            Err(Stop::Work(work)) => return Outcome::Work(work),
+            Err(_) => return none(),
+        };
         let Ok(params) = Params::read(on, &sent, &redirect) else { return none() };
         let Some(next) = progress.allowed().mark(on, query) else { return none() };
-        let consent = Consent {
-            known: on.state.cutoffs(&Consent::subjects(&session.user, redirect.id)).to_text(),
-            given: on.now.wall,
-            sub: Some(session.sub),
-            ..shown(&params, &redirect).with(on.state.consent(&session.user, redirect.id))
-        };
-        // Where any program on the machine could receive the answer, the person is asked each time, and no consent is kept.
-        let changes = match redirect.is_open_to_others() {
-            true => Vec::new(),
-            false => match Change::put(Consent::id(&session.user, redirect.id), &consent) {
-                Ok(change) => vec![change],
-                Err(_) => return none(),
-            },
-        };
-        Outcome::Done { answer: Some(next), changes }
+        match remember(on, &session, &params, &redirect) {
+            Some(changes) => Outcome::Done { answer: Some(next), changes },
+            None => none(),
+        }
     }
+}
+
+/// The changes that store a consent. `None` if it is too large.
+fn remember(
+    on: &Context<'_>,
+    session: &Session,
+    params: &Params<'_>,
+    redirect: &Redirect<'_>,
+) -> Option<Vec<Change>> {
+    let (user, key) = (session.user.as_str(), &*redirect.key);
+    let mut consent = Consent {
+        known: on.state.cutoffs(&Consent::subjects(user, key)).to_text(),
+        given: on.now.wall,
+        sub: Some(session.sub),
+        client_name: (!redirect.is_stored())
+            .then(|| format!("{} ({})", redirect.client.name, redirect.publisher().unwrap_or(redirect.place()))),
+        ..shown(on, session, params, redirect)
+    };
+    // Where any program on the machine could receive the answer, the person is asked each time. A client without a
+    // stored profile still needs a record for the list of connected apps, which covers no later request.
+    if redirect.is_open_to_others() {
+        if redirect.is_stored() {
+            return Some(Vec::new());
+        }
+        consent.resources.clear();
+        consent.addresses.clear();
+    }
+    let put = |consent: &Consent| Change::put(Consent::id(user, key), consent).ok();
+    // If the combined consent is too large, the earlier one is dropped and the user is asked about it again.
+    let change = put(&consent.clone().with(on.state.consent(user, key))).or_else(|| put(&consent))?;
+    let evicted = if redirect.is_stored() { Vec::new() } else { evictions(on, session, key) };
+    Some([change].into_iter().chain(evicted).collect())
 }
 
 impl Question for TakeBack {

@@ -4,6 +4,7 @@ use super::params::Params;
 use super::progress::{self, Progress};
 use super::pushed::RawParams;
 use super::redirect::Redirect;
+use super::unverified::document_url;
 use crate::ask::{Context, Stop};
 
 /// What a request demands of the sign-in itself.
@@ -29,10 +30,15 @@ impl Reauthentication {
             let prompt = if query.is_empty() { Vec::new() } else { vec!["login"] };
             return Ok(Reauthentication { prompt, max_age_s: None });
         }
-        let redirect = Redirect::read(on, &sent.form).map_err(|stop| stop.map(drop))?;
-        let params = Params::read(on, &sent, &redirect).map_err(drop)?;
+        // A client's metadata document is not fetched before the sign-in.
+        let max_age_s = if document_url(on, &sent.form).is_some() {
+            sent.form.get("max_age").and_then(|seconds| seconds.parse().ok())
+        } else {
+            let redirect = Redirect::read(on, &sent.form).map_err(|stop| stop.map(drop))?;
+            Params::read(on, &sent, &redirect).map_err(drop)?.max_age_s
+        };
         let prompts: Vec<&str> = sent.form.get("prompt").unwrap_or_default().split(' ').collect();
         let prompt = ["login", "select_account"].into_iter().filter(|prompt| prompts.contains(prompt)).collect();
-        Ok(Reauthentication { prompt, max_age_s: params.max_age_s })
+        Ok(Reauthentication { prompt, max_age_s })
     }
 }

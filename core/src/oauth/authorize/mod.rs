@@ -9,8 +9,9 @@ mod progress;
 mod pushed;
 mod redirect;
 mod refusal;
+mod unverified;
 
-pub use consent::{Allow, Asking, TakeBack};
+pub use consent::{Allow, Asking, McpConsent, TakeBack};
 pub use progress::ConfirmSignIn;
 pub use pushed::{PushRequest, Pushed};
 pub use redirect::App;
@@ -27,12 +28,12 @@ use self::progress::Progress;
 use self::pushed::RawParams;
 use self::redirect::Redirect;
 use super::grants::{Code, SignIn};
-use super::sealed;
+use super::{Form, sealed};
 use super::{backchannel_logout, pairwise};
 use crate::ask::{ArbiterReply, ArbiterRequest, Change, Context, Outcome, Question, Stop, Work};
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, DenialReason, EntryId, View};
+use crate::state::{Capability, Client, DenialReason, EntryId, McpClientKind, View};
 use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
@@ -134,7 +135,10 @@ impl Authorize {
 
     /// The query with which a person refuses a request, whatever progress it has made.
     pub fn refusal(query: &str) -> String {
-        progress::refused(progress::split(query).0)
+        let form = Form::read(query.as_bytes()).unwrap_or_default();
+        // For an MCP client, the progress stays as proof that the user saw the consent page.
+        let keeps_progress = form.get("client_id").is_some_and(|id| McpClientKind::of(id).is_some());
+        progress::refused(if keeps_progress { query } else { progress::split(query).0 })
     }
 }
 
@@ -157,8 +161,12 @@ impl Authorize {
     fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, Stop<Box<Authorization>>> {
         let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
         let sent = RawParams::read(on, &self.query, progress.is_some())?;
-        let redirect = Redirect::read(on, &sent.form)?;
+        if let Some(outcome) = self.before_fetching(on, &sent.form) {
+            return Ok(outcome);
+        }
+        let mut redirect = Redirect::read(on, &sent.form)?;
         if let Some(why) = self.progress.as_deref().and_then(progress::refusal) {
+            redirect.returns_errors = redirect.returns_errors || self.is_refused_by_user(on);
             return Ok(Outcome::answer(redirect.refuse(on, "access_denied", why)));
         }
         let params = match Params::read(on, &sent, &redirect) {
@@ -189,15 +197,15 @@ impl AuthorizationRequest<'_> {
     fn answer(&self, session: Option<&Session>) -> Outcome<Authorization> {
         let refuse = |error, description| Outcome::answer(self.redirect.refuse(self.on, error, description));
         let is_expected = |session: &Session| {
-            let sub = pairwise::subject(self.on.state, self.redirect.client, session.sub).ok();
+            let sub = pairwise::subject(self.on.state, &self.redirect.client, session.sub).ok();
             self.params.expects.as_ref().is_none_or(|expected| expected.is_some() && *expected == sub)
         };
         match session.filter(|session| self.is_fresh(session)) {
-            Some(session) if is_expected(session) => match session.may_use(self.on.state, self.redirect.id) {
-                Ok(()) => self.with_consent(session),
-                Err(why) => Outcome::Missing(
-                    self.on.state.newer_use(&session.user, self.redirect.id),
-                    self.turn_away(session, why),
+            Some(session) if is_expected(session) => match self.barring_app(session) {
+                None => self.with_consent(session),
+                Some((app, why)) => Outcome::Missing(
+                    self.on.state.newer_use(&session.user, &app.id),
+                    self.turn_away(session, app, why),
                 ),
             },
             Some(session) if self.proves_sign_in(session) => {
@@ -208,17 +216,33 @@ impl AuthorizationRequest<'_> {
         }
     }
 
-    fn turn_away(&self, session: &Session, why: DenialReason) -> Authorization {
+    /// The app that the user may not use, and why: the client, or an MCP server among the requested resources.
+    fn barring_app(&self, session: &Session) -> Option<(App, DenialReason)> {
+        let view = self.on.state;
+        let mut resources = self.params.resources.iter();
+        if let Some((id, why)) =
+            resources.find_map(|url| view.barred_mcp_server(&session.user, url, session.is_mfa()))
+        {
+            let name = view.get::<Client>(id).map(|server| server.name.clone()).unwrap_or_default();
+            return Some((App { id: id.to_owned(), name, ..App::default() }, why));
+        }
+        session.may_use(view, &self.redirect.key).err().map(|why| (self.redirect.app(), why))
+    }
+
+    fn turn_away(&self, session: &Session, app: App, why: DenialReason) -> Authorization {
         if self.params.must_not_ask {
             let error = if why == DenialReason::NoSecondFactor { "interaction_required" } else { "access_denied" };
             return self.redirect.refuse(self.on, error, MAY_NOT_USE);
         }
+        // The way back to an untrusted redirect URI needs proof that the user saw this page.
+        let shown = || Progress::begun(self.on, self.query).shown_to(session).mark(self.on, self.query);
+        let shown = if self.redirect.returns_errors { None } else { shown() };
         Authorization::Barred(Box::new(AccessDenied {
-            app: self.redirect.app(),
+            app,
             user: session.user.clone(),
             why,
             request: self.query.to_owned(),
-            back: progress::barred(self.query),
+            back: progress::barred(shown.as_deref().unwrap_or(self.query)),
         }))
     }
 
@@ -276,14 +300,15 @@ impl AuthorizationRequest<'_> {
                 resources: params.resources.clone(),
                 details: params.details_as_text(),
                 dropped_scope: params.dropped_scope.clone(),
-                ..SignIn::new(on, session, redirect.id, params.scope.clone())
-            },
+                ..SignIn::new(on, session, &redirect.key, params.scope.clone())
+            }
+            .for_mcp(view, params.mcp.as_ref().map(|mcp| &mcp.grant)),
             key: params.key.map(str::to_owned),
             arbiter,
         };
         match sealed::seal(on, code.kind(), signer, &code) {
             Some(code) => {
-                let visit = backchannel_logout::remember_client(view, session, redirect.id, redirect.client);
+                let visit = backchannel_logout::remember_client(view, session, redirect.id, &redirect.client);
                 let changes = self.used().into_iter().chain(visit).collect();
                 Outcome::Done { answer: redirect.back(on, &[("code", &code)]), changes }
             }

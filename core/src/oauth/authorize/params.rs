@@ -8,6 +8,7 @@ use super::redirect::Redirect;
 use crate::ask::Context;
 use crate::oauth::claims::{OFFLINE_ACCESS, may_have};
 use crate::oauth::grants::{RequestedClaims, find_target};
+use crate::oauth::mcp::McpRequest;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::{Form, OAuthError, details, jwt};
 use crate::state::{Client, Scope};
@@ -54,11 +55,13 @@ pub(super) struct Params<'a> {
     pub details: Vec<Value>,
     /// The thumbprint of the DPoP key to which the app binds the code (`dpop_jkt`).
     pub key: Option<&'a str>,
+    /// Present if a self-registered client requests an MCP server.
+    pub mcp: Option<McpRequest>,
 }
 
 impl<'a> Params<'a> {
     pub fn read(on: &Context<'_>, sent: &'a RawParams, redirect: &Redirect<'_>) -> Result<Params<'a>, OAuthError> {
-        let (form, client) = (&sent.form, redirect.client);
+        let (form, client) = (&sent.form, &*redirect.client);
         check_kind(sent, client)?;
         let nonce = form.get("nonce");
         if form.get("state").is_some_and(|state| state.len() > MAX_STATE_BYTES) {
@@ -67,8 +70,9 @@ impl<'a> Params<'a> {
         if nonce.is_some_and(|nonce| nonce.len() > MAX_NONCE_BYTES) {
             return wrong("nonce must not exceed 1024 bytes");
         }
-        let scope = granted(on, client, form.get("scope"));
-        if scope.is_empty() && form.get("scope").is_some() {
+        let mcp = McpRequest::read(on.state, form, (&redirect.key, client), redirect.address)?;
+        let scope = mcp.as_ref().map_or_else(|| granted(on, client, form.get("scope")), |mcp| mcp.scope.clone());
+        if scope.is_empty() && form.get("scope").is_some() && mcp.is_none() {
             return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES));
         }
         if scope.len() > MAX_SCOPE_BYTES {
@@ -89,17 +93,19 @@ impl<'a> Params<'a> {
             dropped_scope: dropped(form.get("scope"), &scope),
             scope,
             nonce,
-            challenge: challenge(form, client)?,
+            challenge: challenge(form, client, mcp.is_some())?,
             must_not_ask,
             must_ask: prompts.iter().any(|prompt| ["login", "select_account"].contains(prompt)),
             must_consent: prompts.contains(&"consent"),
             max_age_s: max_age_s.or(client.default_max_age.map(u64::from)),
             expects: form.get("id_token_hint").map(jwt::subject).or(named.map(Some)),
             login_hint: form.get("login_hint"),
-            told,
-            resources: resources(form, client)?,
+            // An MCP client gets no claims.
+            told: if mcp.is_some() { RequestedClaims::default() } else { told },
+            resources: mcp.as_ref().map_or_else(|| resources(form, client), |mcp| Ok(vec![mcp.resource.clone()]))?,
             details: details::read(client, form).map_err(|problem| OAuthError::of(details::REFUSED, problem))?,
             key: form.get("dpop_jkt"),
+            mcp,
         })
     }
 }
@@ -163,14 +169,15 @@ fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
     }
 }
 
-fn challenge(form: &Form, client: &Client) -> Result<Option<[u8; 32]>, OAuthError> {
-    if form.get("code_challenge").is_none() && form.get("code_challenge_method").is_none() && !client.needs_pkce() {
+fn challenge(form: &Form, client: &Client, is_for_mcp: bool) -> Result<Option<[u8; 32]>, OAuthError> {
+    let is_optional = !client.needs_pkce() && !is_for_mcp;
+    if form.get("code_challenge").is_none() && form.get("code_challenge_method").is_none() && is_optional {
         return Ok(None);
     }
     let challenge = form.get("code_challenge").and_then(jwt::exact);
     match challenge.filter(|_| form.get("code_challenge_method") == Some("S256")) {
         Some(challenge) => Ok(Some(challenge)),
-        None if client.is_provable() && client.fapi2 != Some(true) => wrong(
+        None if client.is_provable() && client.fapi2 != Some(true) && !is_for_mcp => wrong(
             "PKCE is required: send code_challenge with code_challenge_method=S256, \
              or set pkce_optional=true on the client",
         ),

@@ -1,13 +1,16 @@
 //! The redirect URI and the response mode of an authorization request. Without a known client and a registered URI the browser is not redirected.
 
+use std::borrow::Cow;
+
 use serde_json::{Map, Value};
 
 use super::{Authorization, broken};
 use crate::ask::{Context, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
+use crate::oauth::mcp::McpClient;
 use crate::oauth::near_miss::{NearMiss, explained};
-use crate::state::{Client, DataKey};
+use crate::state::{Client, DataKey, McpClientKind, mcp_client_key};
 use crate::uri;
 
 /// A signed authorization response expires after this time.
@@ -16,6 +19,9 @@ const SIGNED_TTL_S: u64 = 300;
 /// Why a browser is not redirected, in words that operators search for.
 pub(super) const UNKNOWN_CLIENT: &str = "client_id does not match a registered client";
 pub(super) const UNKNOWN_ADDRESS: &str = "the redirect URI is not registered for this client";
+
+/// The heading of an error that is shown to the user because the client's redirect URI is not trusted.
+pub(super) const UNVERIFIED_REFUSED: &str = "the request of an unverified MCP client was refused";
 
 /// The details of an app that the server's pages display.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,7 +41,12 @@ pub struct App {
 /// The redirect URI of one request, and its response mode.
 pub(super) struct Redirect<'a> {
     pub id: &'a str,
-    pub client: &'a Client,
+    /// The client's name in consents and cutoffs: its ID if it is stored, and otherwise a hash of the ID.
+    pub key: Cow<'a, str>,
+    pub client: Cow<'a, Client>,
+    /// Whether errors are sent to the redirect URI. For a URI that anyone can register, that would make this endpoint
+    /// an open redirector (RFC 9700, section 4.11.2).
+    pub returns_errors: bool,
     pub address: &'a str,
     /// Whether the request had a `redirect_uri`. Without one, the only registered address is used.
     pub is_named: bool,
@@ -51,6 +62,9 @@ impl<'a> Redirect<'a> {
     pub fn read(on: &Context<'a>, form: &'a Form) -> Result<Redirect<'a>, Stop<Box<Authorization>>> {
         let missing = |problem| broken(None, problem, "");
         let id = form.get("client_id").ok_or_else(|| missing("client_id is missing"))?;
+        if let Some(kind) = on.state.unstored_client(id) {
+            return Redirect::of_unstored(on, form, id, kind);
+        }
         let Some(client) = on.state.get::<Client>(id) else {
             let answer = broken(None, UNKNOWN_CLIENT, id);
             return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
@@ -70,20 +84,59 @@ impl<'a> Redirect<'a> {
                 return Err(Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), answer));
             }
         };
+        Ok(Redirect::new(form, id, Cow::Borrowed(client), address, is_named))
+    }
+
+    /// The redirect of an MCP client without a stored profile, which must name its redirect URI.
+    fn of_unstored(
+        on: &Context<'a>,
+        form: &'a Form,
+        id: &'a str,
+        kind: McpClientKind,
+    ) -> Result<Redirect<'a>, Stop<Box<Authorization>>> {
+        let address = form.get("redirect_uri");
+        let address = address.ok_or_else(|| broken(None, "the redirect_uri parameter is missing", ""))?;
+        let public = Client::default();
+        let lists_address =
+            |client: &McpClient| client.redirect_uris.iter().any(|uri| is_same(&public, uri, address));
+        let client = McpClient::find(on, kind, id, lists_address);
+        let client = client.map_err(|stop| stop.map(|problem| broken(None, problem, id)))?;
+        if !lists_address(&client) {
+            return Err(broken(None, UNKNOWN_ADDRESS, address).into());
+        }
+        Ok(Redirect {
+            key: mcp_client_key(id).into(),
+            returns_errors: without_port(&public, address).is_some(),
+            ..Redirect::new(form, id, Cow::Owned(client.into_profile()), address, true)
+        })
+    }
+
+    fn new(form: &'a Form, id: &'a str, client: Cow<'a, Client>, address: &'a str, is_named: bool) -> Redirect<'a> {
         // Apps reject an answer without their `state` as forged, so every error has it, too, unless the request had two different ones.
         let state = form.get("state").filter(|state| form.all("state").all(|other| other == *state));
         let mode = form.get("response_mode").unwrap_or_default();
         let (by_form, is_signed) = (mode.starts_with("form_post"), mode.ends_with("jwt"));
-        Ok(Redirect { id, client, address, is_named, state, by_form, is_signed })
+        Redirect { id, key: id.into(), client, returns_errors: true, address, is_named, state, by_form, is_signed }
+    }
+
+    /// Whether the client has a stored profile.
+    pub fn is_stored(&self) -> bool {
+        self.key == self.id
+    }
+
+    /// The host that publishes the client's metadata document, if it has one.
+    pub fn publisher(&self) -> Option<&'a str> {
+        let is_document = !self.is_stored() && McpClientKind::of(self.id) == Some(McpClientKind::Document);
+        is_document.then(|| uri::authority(self.id))
     }
 
     /// The details of the app that the server's pages display.
     pub fn app(&self) -> App {
-        let Client { name, policy_uri, tos_uri, logo_uri, .. } = self.client;
+        let Client { name, policy_uri, tos_uri, logo_uri, .. } = &*self.client;
         // A logo above a password field suggests that the app can be trusted. An app that registered itself has not earned that.
         let logo_uri = logo_uri.clone().filter(|_| self.client.is_self_registered != Some(true));
         let (policy_uri, tos_uri) = (policy_uri.clone(), tos_uri.clone());
-        App { id: self.id.to_owned(), name: name.clone(), policy_uri, tos_uri, logo_uri }
+        App { id: self.key.to_string(), name: name.clone(), policy_uri, tos_uri, logo_uri }
     }
 
     /// The host of the redirect URI, or else its scheme, for people to read.
@@ -98,6 +151,9 @@ impl<'a> Redirect<'a> {
     }
 
     pub fn refuse(&self, on: &Context<'_>, error: &str, description: &str) -> Authorization {
+        if !self.returns_errors {
+            return *broken(None, UNVERIFIED_REFUSED, &format!("{error}: {description}"));
+        }
         self.back(on, &[("error", error), ("error_description", description)])
     }
 

@@ -4,9 +4,9 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::Value;
 
-use super::redirect::{UNKNOWN_ADDRESS, UNKNOWN_CLIENT};
+use super::redirect::{UNKNOWN_ADDRESS, UNKNOWN_CLIENT, UNVERIFIED_REFUSED};
 use super::{Authorization, Authorize};
-use crate::oauth::Form;
+use crate::oauth::{Form, mcp};
 use crate::uri;
 
 /// Errors that tell an app what the person did, or that a page has to be shown. The request itself is correct.
@@ -28,6 +28,7 @@ impl Authorization {
                     format!("{problem}: {received:?}; if the URI belongs to the client, add it to redirect_uris")
                 }
                 UNKNOWN_CLIENT => format!("{problem}: {received:?}"),
+                UNVERIFIED_REFUSED => received.clone(),
                 _ => match problem.strip_prefix(UNKNOWN_ADDRESS).and_then(|rest| rest.strip_prefix(": ")) {
                     Some(difference) => format!(
                         "the redirect URI is not registered for this client: {received:?}; {difference}, so correct \
@@ -48,7 +49,7 @@ impl Authorize {
     /// The client that the request names, in readable form.
     pub(super) fn client(&self) -> String {
         let form = Form::read(self.query.as_bytes()).unwrap_or_default();
-        form.get("client_id").unwrap_or_default().chars().take(MAX_CLIENT_CHARS).collect()
+        mcp::audit_name(form.get("client_id").unwrap_or_default()).chars().take(MAX_CLIENT_CHARS).collect()
     }
 }
 

@@ -10,9 +10,10 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::super::claims::{GROUPS, for_access_token};
+use super::super::mcp::McpGrant;
 use super::super::near_miss::{NearMiss, explained};
 use super::super::person::Person;
-use super::super::sealed::{SealedKind, Unsealed};
+use super::super::sealed::Unsealed;
 use super::super::token::Issued;
 use super::super::{AccessTokenClaims, ActClaim, Audience, Form, OAuthError, details};
 use super::GrantRequest;
@@ -96,7 +97,7 @@ pub(super) struct Extent<'a> {
     pub expires_in: u64,
     /// Who acts for its subject.
     pub act: Option<ActClaim>,
-    /// The client of the first token in a chain of token exchanges.
+    /// The client of the first token in a chain of token exchanges, or the MCP server that the token is for.
     pub origin: Option<&'a str>,
     /// The authorization details (RFC 9396).
     pub details: Vec<Value>,
@@ -127,10 +128,32 @@ pub(super) fn issue(
     issue_within(request, owner, Extent { scope, aud, expires_in, act: None, origin: None, details })
 }
 
-/// An audience without the client IDs of apps that the user may not use, since such an app may verify tokens offline.
+/// An access token for the MCP server of a grant, with those of its scopes that the server still has.
+pub(super) fn issue_for_mcp(
+    request: &GrantRequest<'_>,
+    owner: &Owner<'_>,
+    (id, server): (&str, &Client),
+    scope: &str,
+) -> Result<Issued, Stop<OAuthError>> {
+    let GrantRequest { on, caller, form, .. } = request;
+    McpGrant::check_targets(server, form)?;
+    let scope = Some(McpGrant::token_scope(server, scope, None)?).filter(|scope| !scope.is_empty());
+    let aud = AudienceOf::One(server.mcp_resource.as_deref().unwrap_or_default());
+    // Without a refresh token, the end of a grant is remembered only for the lifetime of the client's own tokens.
+    let limit_s =
+        if caller.client.grants.contains("refresh_token") { u64::MAX } else { ttl_s(on.state, caller.client) };
+    let expires_in = ttl_s(on.state, server).min(limit_s);
+    // As the token's origin, the server's deletion and cutoffs end it.
+    issue_within(request, owner, Extent { scope, aud, expires_in, act: None, origin: Some(id), details: Vec::new() })
+}
+
+/// An audience without the client IDs and MCP server URLs of apps that the user may not use, since such an app may verify tokens offline.
 /// If nothing remains, the audience is the issuer.
 fn without_barred_apps<'a>(view: &'a View, person: &Person, audience: &'a [String]) -> Cow<'a, [String]> {
-    let is_barred = |name: &String| view.get::<Client>(name).is_some() && !person.may_use(view, name);
+    let is_barred = |name: &String| {
+        view.get::<Client>(name).is_some() && !person.may_use(view, name)
+            || view.barred_mcp_server(&person.name, name, person.is_mfa()).is_some()
+    };
     if !audience.iter().any(is_barred) {
         return Cow::Borrowed(audience);
     }
@@ -154,7 +177,7 @@ pub(super) fn issue_within(
         }
         Owner::Service { sub, known } => (*sub, (*known).clone(), None, None),
         Owner::Person { person, sub, grant, known, .. } => {
-            let person = Unsealed::hidden(on, SealedKind::Person, *person);
+            let person = Unsealed::hidden(on, person.kind(), *person);
             let person =
                 person.ok_or_else(|| OAuthError::temporarily_unavailable("this node has no wrapping key"))?;
             (*sub, (*known).clone(), Some(URL_SAFE_NO_PAD.encode(grant.0)), Some(person))

@@ -61,17 +61,24 @@ pub(in crate::oauth) struct Code {
 impl Code {
     /// The kind under which this code is sealed.
     pub fn kind(&self) -> SealedKind {
-        if self.arbiter.is_some() { SealedKind::IssuerCode } else { SealedKind::Code }
+        match (&self.sign_in.mcp, self.arbiter) {
+            (Some(_), _) => SealedKind::McpCode,
+            (None, Some(_)) => SealedKind::IssuerCode,
+            (None, None) => SealedKind::Code,
+        }
     }
 
     fn open(request: &GrantRequest<'_>, presented: &str) -> Result<Code, UnsealFault> {
         let GrantRequest { on, opened, .. } = request;
-        match opened.open(on, SealedKind::Code, presented) {
-            Err(UnsealFault::Void) if on.state.supports(Capability::ISSUER_ARBITER) => {
-                opened.open(on, SealedKind::IssuerCode, presented)
+        let mut code = opened.open(on, SealedKind::Code, presented);
+        for (capability, kind) in
+            [(Capability::ISSUER_ARBITER, SealedKind::IssuerCode), (Capability::MCP, SealedKind::McpCode)]
+        {
+            if matches!(code, Err(UnsealFault::Void)) && on.state.supports(capability) {
+                code = opened.open(on, kind, presented);
             }
-            result => result,
         }
+        code
     }
 }
 
@@ -113,7 +120,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     }
     let mut remember = vec![redemption(request, &code, EntryValue::new(&tag))];
     if caller.client.grants.contains("refresh_token") {
-        remember.push(listed(on, &caller.id, &code.sign_in, false));
+        remember.push(listed(on, code.sign_in.client_key(&caller.id), &code.sign_in, false));
     }
     match code.arbiter {
         Some(arbiter) => claim_at_issuer(request, &code, arbiter)?,

@@ -19,7 +19,7 @@ use std::sync::OnceLock;
 use super::client::Caller;
 use super::sealed::UnsealCache;
 use super::token::Issued;
-use super::{Confirmation, Form, OAuthError};
+use super::{Confirmation, Form, OAuthError, Presentation};
 use crate::ask::{Context, Decided};
 use crate::state::{REDEMPTION_BYTES, Signer};
 
@@ -64,6 +64,8 @@ pub(super) struct GrantRequest<'a> {
     pub tag: [u8; REDEMPTION_BYTES],
     /// Receives the login name of the person whose sign-in was validated, for the audit trail.
     pub person: &'a OnceLock<String>,
+    /// The request as the client sent it. The password login has none.
+    pub presentation: Option<&'a Presentation>,
 }
 
 impl GrantRequest<'_> {

@@ -10,6 +10,7 @@ use minicbor::{Decode, Encode};
 
 use super::super::authorize::granted;
 use super::super::client::Caller;
+use super::super::mcp::McpGrant;
 use super::super::sealed::{SealedKind, UnsealCache, UnsealFault, Unsealed};
 use super::super::token::Issued;
 use super::super::{Confirmation, OAuthError};
@@ -17,7 +18,7 @@ use super::sign_in::SignIn;
 use super::{Grant, GrantRequest};
 use crate::ask::{Change, Context, Decided, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rotation, Subject, TAG_BYTES};
+use crate::state::{Capability, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rotation, Subject, TAG_BYTES};
 use crate::time::Wall;
 
 /// The line of this grant in the table of all grants.
@@ -65,6 +66,12 @@ struct Refresh {
     certificate: Option<String>,
 }
 
+impl Refresh {
+    fn kind(&self) -> SealedKind {
+        if self.sign_in.mcp.is_some() { SealedKind::McpRefresh } else { SealedKind::Refresh }
+    }
+}
+
 /// The refresh token that comes with the first tokens of a grant, if the client may have one.
 pub(super) fn first(
     request: &GrantRequest<'_>,
@@ -90,7 +97,7 @@ pub(super) fn first(
         key: jkt,
         certificate,
     };
-    Unsealed::signed(on, SealedKind::Refresh, request.signer, &refresh)
+    Unsealed::signed(on, refresh.kind(), request.signer, &refresh)
 }
 
 /// When the last access token expires that a refresh can give for this sign-in.
@@ -139,6 +146,9 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
 /// dropped now, are ignored. Any other scope outside the grant is an error (RFC 6749, section 6).
 fn narrowed(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
+    if let Some((_, server)) = sign_in.mcp_server(on.state)? {
+        return McpGrant::token_scope(server, &sign_in.scope, form.get("scope"));
+    }
     let Some(asked) = form.get("scope") else { return Ok(granted(on, caller.client, Some(&sign_in.scope))) };
     let has = |list: &str, name: &str| list.split_whitespace().any(|listed| listed == name);
     let is_in_grant = |name: &str| has(&sign_in.scope, name) || mutants::on(Mutant::RefreshWidensScope);
@@ -158,7 +168,12 @@ fn open(on: &Context<'_>, presented: &str, opened: &UnsealCache) -> Result<Refre
         let known = on.state.entries.get(&GrantId(refresh.grant).entry());
         known.is_some_and(|known| known.bytes() == refresh.redemption)
     };
-    opened.open_vouched(on, SealedKind::Refresh, presented, is_remembered)
+    match opened.open_vouched(on, SealedKind::Refresh, presented, is_remembered) {
+        Err(UnsealFault::Void) if on.state.supports(Capability::MCP) => {
+            opened.open_vouched(on, SealedKind::McpRefresh, presented, is_remembered)
+        }
+        result => result,
+    }
 }
 
 /// Marks a single-use refresh token as used. The client may present it again a little later, since the response may
@@ -206,7 +221,7 @@ fn successor(request: &GrantRequest<'_>, refresh: &Refresh) -> Option<Unsealed> 
     }
     let index = if refresh.index == 0 { 0 } else { refresh.index.saturating_add(1) };
     let next = Refresh { index, tag: *on.crypto.bytes(), issued: on.now.wall, ..refresh.clone() };
-    Unsealed::signed(on, SealedKind::Refresh, signer, &next)
+    Unsealed::signed(on, next.kind(), signer, &next)
 }
 
 /// The changes that end the grant of a refresh token, with all its tokens; none if no node of this cluster made the

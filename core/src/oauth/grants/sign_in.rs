@@ -6,6 +6,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::super::claims::{ClaimsFor, GROUPS, OFFLINE_ACCESS, fills_id_tokens};
+use super::super::mcp::McpGrant;
 use super::super::person::Person;
 use super::super::rp_logout::session_at;
 use super::super::token::Issued;
@@ -16,7 +17,7 @@ use crate::ask::{Context, Stop};
 use crate::login::Session;
 use crate::login::session::amr;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, GrantId, KnownCutoffs, Sub, Subject, View};
+use crate::state::{Client, DataKey, EntryId, GrantId, KnownCutoffs, Sub, Subject, View};
 use crate::time::Wall;
 
 /// Who signed in, when, and for what.
@@ -57,6 +58,9 @@ pub(in crate::oauth) struct SignIn {
     /// The requested scopes that were not granted, separated by spaces. A refresh request may repeat them.
     #[n(11)]
     pub dropped_scope: Option<String>,
+    /// Present if the tokens are for an MCP server. The server's cutoffs then follow the others in `known`.
+    #[n(90)]
+    pub mcp: Option<McpGrant>,
 }
 
 /// Claims that an app asks for by name (OpenID Connect Core, section 5.5).
@@ -97,6 +101,10 @@ const MAX_TOLD_BYTES: usize = 4096;
 /// The classes of a sign-in (`acr`), by the number of factors that were presented.
 pub(in crate::oauth) const CLASSES: [&str; 2] = ["1", "2"];
 
+fn mcp_refusal() -> OAuthError {
+    OAuthError::invalid_grant("the MCP server was deleted, or no longer accepts this user or client")
+}
+
 impl SignIn {
     /// The sign-in of a session at this client: without claims by name, and for all resources of the client.
     pub fn new(on: &Context<'_>, session: &Session, client: &str, scope: String) -> SignIn {
@@ -117,7 +125,26 @@ impl SignIn {
             amr: session.amr.clone(),
             details: String::new(),
             dropped_scope: None,
+            mcp: None,
         }
+    }
+
+    /// This sign-in, for an MCP server if there is one.
+    pub fn for_mcp(self, view: &View, mcp: Option<&McpGrant>) -> SignIn {
+        let Some(mcp) = mcp else { return self };
+        let known = KnownCutoffs([self.known().0, view.cutoffs(&mcp.subjects(&self.user)).0].concat());
+        SignIn { known: known.to_text(), mcp: Some(mcp.clone()), ..self }
+    }
+
+    /// The name of the client in consents, cutoffs and lists.
+    pub fn client_key<'a>(&'a self, client_id: &'a str) -> &'a str {
+        self.mcp.as_ref().map_or(client_id, |mcp| &mcp.client_key)
+    }
+
+    /// The MCP server that the tokens are for, with its ID.
+    pub fn mcp_server<'a>(&'a self, view: &'a View) -> Result<Option<(&'a str, &'a Client)>, OAuthError> {
+        let server = |mcp: &'a McpGrant| Some((mcp.server.as_str(), mcp.server(view)?));
+        self.mcp.as_ref().map(|mcp| server(mcp).ok_or_else(mcp_refusal)).transpose()
     }
 
     /// Checks that nothing has ended this sign-in, such as a logout, a revocation or a disabled user, and that the person may still use the app.
@@ -127,7 +154,12 @@ impl SignIn {
         let Some(user) = view.user(&self.user) else {
             return Err(Stop::Missing(view.newer(DataKey::User(self.user.clone())), gone()));
         };
-        let client = &*request.caller.id;
+        if let Some(mcp) = &self.mcp {
+            let presentation = request.presentation.ok_or_else(gone)?;
+            mcp.authenticate(request.on, &request.caller.id, presentation)?;
+            presentation.mcp_server.get_or_init(|| mcp.server.clone());
+        }
+        let client = self.client_key(&request.caller.id);
         let access = Subject::Access { user: &self.user, client };
         let subjects = [Subject::Everybody, Subject::Client(client), Subject::User(&self.user), access];
         let subjects = &subjects[..subjects.len() - usize::from(mutants::on(Mutant::TakenBackServed))];
@@ -136,12 +168,17 @@ impl SignIn {
             || view.has_expired(self.ends, now)
             || view.voids(subjects, &self.known())
                 && !(mutants::on(Mutant::OfflineOutlivesCutoff) && self.scope.contains(OFFLINE_ACCESS))
+            || self.mcp.as_ref().is_some_and(|mcp| mcp.is_revoked(view, &self.user, &self.known()))
             || self.is_signed_out(view);
         if is_out {
             return Err(gone().into());
         }
         // A request that is decided several times is about the same person each time.
         request.person.get_or_init(|| self.user.clone());
+        if let Some(mcp) = &self.mcp {
+            let verdict = mcp.check(view, &request.caller.id, &self.user, self.is_mfa());
+            verdict.map_err(|wanted| Stop::Missing(wanted, mcp_refusal()))?;
+        }
         let barred = || OAuthError::invalid_grant("the user is not allowed to use this client");
         let verdict = view.may_use_after(&self.user, client, self.is_mfa());
         verdict.map_err(|_| Stop::Missing(view.newer_use(&self.user, client), barred()))
@@ -159,17 +196,24 @@ impl SignIn {
         scope: &str,
         nonce: Option<&str>,
     ) -> Result<Issued, Stop<OAuthError>> {
-        let (sub, known) = (pairwise::subject(request.on.state, request.caller.client, self.sub)?, self.known());
+        let (view, known) = (request.on.state, self.known());
+        // An MCP server gets the same `sub` for a user, whichever client they use.
+        let server = self.mcp_server(view)?;
+        let sub = pairwise::subject(view, server.map_or(request.caller.client, |(_, server)| server), self.sub)?;
         let person = Person {
             name: self.user.clone(),
             sub: self.sub,
             told: self.told.userinfo.clone(),
             mfa: self.is_mfa().then_some(true),
+            mcp: self.mcp.clone().map(|mcp| McpGrant { jwks_uri: None, ..mcp }),
         };
         let details = Some(&self.details).filter(|details| !details.is_empty());
         let details: Vec<Value> = details.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let (resources, details) = (&self.resources, &details);
         let owner = Owner::Person { person: &person, resources, sub: &sub, grant, known: &known, details };
+        if let Some(server) = server {
+            return access::issue_for_mcp(request, &owner, server, scope);
+        }
         let mut issued = access::issue(request, &owner, (!scope.is_empty()).then(|| scope.to_owned()))?;
         if scope.split(' ').any(|name| name == "openid") {
             let (told, is_complete) = self.told_in_id_token(request, scope);

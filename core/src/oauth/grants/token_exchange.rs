@@ -136,6 +136,8 @@ fn shown(
         return Err(wrong(name, "was not issued to this client and does not include it in its audience").into());
     }
     match person(on, &claims) {
+        // The user's consent covers one MCP server, and no service behind it.
+        Ok(Some(Person { mcp: Some(_), .. })) => Err(void().into()),
         Ok(person) => Ok(Some(PresentedToken { claims, person })),
         Err(Gone::Missing(wanted)) => Err(Stop::Missing(wanted, void())),
         Err(Gone::Void) => Err(void().into()),

@@ -137,5 +137,10 @@ fn asks<'a>(text: &'a Texts, asking: &Asking) -> Vec<ConsentItem<'a>> {
         let (title, detail) = (Words::of(kind), Words::of(said));
         ConsentItem { title, detail, is_new: false }
     });
-    one_by_one.chain(scopes).chain(named).collect()
+    let server = asking.mcp.iter().map(|mcp| ConsentItem {
+        title: text.consent.mcp_server(&mcp.server),
+        detail: Words::of(&mcp.resource),
+        is_new: false,
+    });
+    server.chain(one_by_one).chain(scopes).chain(named).collect()
 }

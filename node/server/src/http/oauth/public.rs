@@ -207,7 +207,7 @@ fn key_set(app: &App, content_type: &'static str, keys: impl FnOnce(&View, Wall)
 
 async fn discovery(State(app): State<Arc<App>>) -> Response {
     let view = app.handle.view();
-    let mut metadata = oauth::discovery(&view.config);
+    let mut metadata = oauth::current_discovery(&view);
     metadata["ui_locales_supported"] = app.branding.languages.tags().collect();
     cacheable(metadata.to_string(), &view, "application/json")
 }

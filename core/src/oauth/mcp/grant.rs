@@ -1,0 +1,138 @@
+//! The part of a grant that is specific to an MCP server, and its checks at redemption, refresh and introspection.
+
+use std::sync::LazyLock;
+
+use minicbor::{Decode, Encode};
+
+use super::McpClient;
+use crate::ask::{Context, Stop};
+use crate::codec;
+use crate::mutants::{self, Mutant};
+use crate::oauth::assertion::Assertion;
+use crate::oauth::claims::OFFLINE_ACCESS;
+use crate::oauth::client::{Caller, authenticate};
+use crate::oauth::{Form, OAuthError, Presentation};
+use crate::state::{
+    AppProtocol, Client, ClientAuthMethod, DataKey, KnownCutoffs, McpClientKind, McpClientOrigin, MissingData,
+    Subject, View, canonical_mcp_resource,
+};
+
+/// The profile of every client without a stored one at the token endpoint. Its code or refresh token has the rest.
+static UNSTORED: LazyLock<Client> = LazyLock::new(|| McpClient::default().into_profile());
+
+/// What codes, refresh tokens and access tokens for an MCP server carry, so that no node fetches a document again.
+#[derive(Clone, Debug, Encode, Decode)]
+pub(in crate::oauth) struct McpGrant {
+    /// The server's app ID.
+    #[n(0)]
+    pub server: String,
+    /// A hash of the server's creation and URL. A re-created app inherits no grants.
+    #[n(1)]
+    #[cbor(with = "minicbor::bytes")]
+    pub binding: [u8; 16],
+    /// The client's name in consents and cutoffs: its ID if it is stored, and otherwise a hash of the ID.
+    #[n(2)]
+    pub client_key: String,
+    /// The redirect URI that received the code.
+    #[n(3)]
+    pub redirect_uri: String,
+    /// The URL of the keys with which a client with a metadata document must authenticate.
+    #[n(4)]
+    pub jwks_uri: Option<String>,
+}
+
+/// Authenticates a client at the token or revocation endpoint, the only ones that accept clients without a stored
+/// profile. Such a client still has to pass [`McpGrant::authenticate`].
+pub(in crate::oauth) fn authenticate_for_tokens<'a>(
+    on: &Context<'a>,
+    presentation: &'a Presentation,
+) -> Result<Caller<'a>, Stop<OAuthError>> {
+    if on.state.has_mcp_servers() {
+        let id = presentation.form.get("client_id").map_or_else(|| presentation.names().into(), Into::into);
+        let caller = Caller { id, client: &UNSTORED };
+        if on.state.unstored_client(&caller.id).is_some() {
+            return Ok(caller);
+        }
+    }
+    authenticate(on, presentation)
+}
+
+impl McpGrant {
+    pub fn binding_of(server: &Client) -> [u8; 16] {
+        let hash = blake3::hash(&codec::bytes_of(&(server.created, server.creation, &server.mcp_resource)));
+        std::array::from_fn(|at| hash.as_bytes()[at])
+    }
+
+    /// The server's subjects whose cutoffs end the grant. They have the places of a token's `origin`.
+    pub fn subjects<'a>(&'a self, user: &'a str) -> [Subject<'a>; 2] {
+        [Subject::Client(&self.server), Subject::Access { user, client: &self.server }]
+    }
+
+    /// Whether the server's tokens, or this user's, were revoked after the grant began.
+    pub fn is_revoked(&self, view: &View, user: &str, known: &KnownCutoffs) -> bool {
+        view.voids(&self.subjects(user), &known.of_origin()) && !mutants::on(Mutant::McpCutoffUnread)
+    }
+
+    pub(super) fn origin<'a>(&'a self, client_id: &'a str) -> McpClientOrigin<'a> {
+        let is_document =
+            client_id != self.client_key && McpClientKind::of(client_id) == Some(McpClientKind::Document);
+        McpClientOrigin { document: is_document.then_some(client_id), redirect_uri: &self.redirect_uri }
+    }
+
+    /// The server, unless it was deleted or re-created, or has another URL now.
+    pub fn server<'a>(&self, view: &'a View) -> Option<&'a Client> {
+        view.app_using(AppProtocol::Mcp, &self.server).filter(|server| McpGrant::binding_of(server) == self.binding)
+    }
+
+    /// Checks that the server still exists, accepts the client, and may be used by the user. The error names the data
+    /// of which a peer may have a newer value.
+    pub fn check(&self, view: &View, client_id: &str, user: &str, is_mfa: bool) -> Result<(), MissingData> {
+        let resource = self.server(view).and_then(|server| server.mcp_resource.as_deref());
+        let Some(resource) = resource.filter(|resource| view.admits_mcp_client(resource, self.origin(client_id)))
+        else {
+            return Err(view.newer(DataKey::Client(self.server.clone())));
+        };
+        match view.barred_mcp_server(user, resource, is_mfa).filter(|_| !mutants::on(Mutant::McpRuleUnread)) {
+            Some((server, _)) => Err(view.newer_use(user, server)),
+            None => Ok(()),
+        }
+    }
+
+    /// Verifies the client assertion, if the client's document required one when the grant began.
+    pub fn authenticate(&self, on: &Context<'_>, id: &str, request: &Presentation) -> Result<(), Stop<OAuthError>> {
+        let Some(jwks_uri) = &self.jwks_uri else { return Ok(()) };
+        let client = Client {
+            auth_method: ClientAuthMethod::PrivateKeyJwt,
+            jwks_uri: Some(jwks_uri.clone()),
+            ..UNSTORED.clone()
+        };
+        let failed = || OAuthError::invalid_client("client authentication failed");
+        let assertion = request.form.get("client_assertion").ok_or_else(failed)?;
+        let assertion = Assertion::read(request.form.get("client_assertion_type"), Some(assertion))?;
+        let is_proven = assertion.client() == id && assertion.proves(on, &client, &request.assertion)?;
+        if is_proven { Ok(()) } else { Err(failed().into()) }
+    }
+
+    /// Checks that a token request names no resource but the server.
+    pub fn check_targets(server: &Client, form: &Form) -> Result<(), OAuthError> {
+        let mut targets = form.all("resource").chain(form.all("audience"));
+        match targets.all(|target| canonical_mcp_resource(target) == server.mcp_resource) {
+            true => Ok(()),
+            false => Err(OAuthError::invalid_target("a request for an MCP server must name no other resource")),
+        }
+    }
+
+    /// The scopes of an access token: those of the grant that the server still has. If `asked` names any of the
+    /// server's scopes, only those are included.
+    pub fn token_scope(server: &Client, granted: &str, asked: Option<&str>) -> Result<String, OAuthError> {
+        let asked: Vec<&str> =
+            asked.unwrap_or_default().split(' ').filter(|name| server.scopes.contains(*name)).collect();
+        if !asked.iter().all(|name| granted.split(' ').any(|granted| granted == *name)) {
+            return Err(OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token"));
+        }
+        let is_kept = |name: &&str| {
+            *name == OFFLINE_ACCESS || server.scopes.contains(*name) && (asked.is_empty() || asked.contains(name))
+        };
+        Ok(granted.split(' ').filter(is_kept).collect::<Vec<_>>().join(" "))
+    }
+}

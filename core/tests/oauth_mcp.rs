@@ -1,0 +1,421 @@
+//! MCP servers as resources, and their clients: dynamically registered ones, and those with a metadata document.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use symbolon_core::admin::{CreateGiven, DeleteClient, EditClient, Given, Register, new_client};
+use symbolon_core::ask::{Change, Context, Known, Outcome, Question, Refusal, UrlSource, Work, Worked};
+use symbolon_core::config::*;
+use symbolon_core::oauth::*;
+use symbolon_core::state::{AppRule, Capability, Client, ClientAuthMethod, McpServerMark, mcp_client_key};
+
+use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, present};
+use crate::oauth_fixture::foreign::ForeignSigner;
+use crate::oauth_fixture::{ISSUER, SECRET, basic, claims};
+
+const TOOLS: &str = "https://tools.example/mcp";
+const DOCUMENT: &str = "https://agent.example/client.json";
+const BACK: &str = "https://agent.example/back";
+
+/// A node, and a web server that publishes `document` at every URL.
+struct Mcp {
+    flow: Flow,
+    document: Json,
+    fetches: usize,
+}
+
+impl Mcp {
+    fn without_server() -> Mcp {
+        let document =
+            json!({ "client_id": DOCUMENT, "client_name": "Agent", "redirect_uris": [BACK, "http://localhost/cb"] });
+        Mcp { flow: Flow::new(), document, fetches: 0 }
+    }
+
+    fn new() -> Mcp {
+        let mut mcp = Mcp::without_server();
+        mcp.add("tools", json!({ "mcp_resource": "HTTPS://Tools.example:443/mcp/", "scope": "ask act" }))
+            .expect("valid");
+        mcp
+    }
+
+    /// Decides a question and applies its changes, except cutoffs, which the simulator covers.
+    fn ask<Q: Question>(&mut self, question: Q) -> Q::Answer {
+        let (world, mut known) = (&mut self.flow.world, Known::default());
+        let (answer, changes) = loop {
+            let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+            match question.decide(&on) {
+                Outcome::Done { answer, changes } => break (answer, changes),
+                Outcome::Missing(_, answer) => return answer,
+                Outcome::Work(Work::Fetch { address, source, .. }) => {
+                    assert_eq!(source, UrlSource::SelfRegistered);
+                    self.fetches += 1;
+                    known.learn(Worked::Fetched {
+                        address,
+                        text: Some(self.document.to_string().into()),
+                        is_fresh: true,
+                    });
+                }
+                Outcome::Work(work) => panic!("{work:?}"),
+            }
+        };
+        for change in changes {
+            match change {
+                Change::Put(cell, value) => world.put_value(cell.collection, &cell.id, value),
+                // A value of another type reads as absent.
+                Change::Remove(cell) => {
+                    world.put_value(cell.collection, &cell.id, symbolon_core::state::status::denied())
+                }
+                Change::Enter { entry, value, expiry, .. } => drop(world.view.entries.insert(expiry, entry, value)),
+                _ => {}
+            }
+        }
+        answer
+    }
+
+    /// Adds a server. The error is the refused field.
+    fn add(&mut self, id: &str, mut profile: Json) -> Result<(), String> {
+        profile["client_name"] = id.into();
+        let given = Given { id: Some(id.into()), secret: Some(SECRET.to_owned().into()), ..Given::default() };
+        match self.ask(CreateGiven(new_client(&profile).expect("a profile"), given)) {
+            Ok(_) => Ok(()),
+            Err(Refusal::Invalid(invalid)) => Err(invalid.field.to_string()),
+            Err(other) => panic!("{other:?}"),
+        }
+    }
+
+    fn edit(&mut self, profile: Json) {
+        self.ask(EditClient { id: "tools".into(), profile }).expect("a valid edit");
+    }
+
+    fn register(&mut self, metadata: Json) -> Result<String, &'static str> {
+        let record = self.ask(Register::new(metadata, None)).map_err(|error| error.error)?;
+        Ok(record["client_id"].as_str().expect("an ID").to_owned())
+    }
+
+    fn visit(&mut self, query: &str) -> Authorization {
+        self.ask(Authorize::new(query, Some(self.flow.cookie.clone().into())))
+    }
+
+    /// The code after consent, or else the error of the response or the page.
+    fn code(&mut self, query: &str) -> Result<String, String> {
+        match self.visit(query) {
+            Authorization::Consent(page) => {
+                let next = self.ask(Allow { request: page.request, cookie: self.flow.cookie.clone().into() });
+                self.code(&next.expect("consent is accepted"))
+            }
+            Authorization::Back(address) => {
+                let query = address.split_once('?').expect("a query").1;
+                let mut pairs: BTreeMap<String, String> = serde_urlencoded::from_str(query).expect("pairs");
+                pairs.remove("code").ok_or_else(|| pairs["error"].clone())
+            }
+            Authorization::Broken { received, .. } => Err(received.split(':').next().unwrap_or_default().to_owned()),
+            Authorization::Barred(page) => Err(format!("barred from {}", page.app.id)),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn token(&mut self, client: &str, form: &str) -> Result<TokenReply, &'static str> {
+        let answer = self.ask(IssueToken(present("", &format!("client_id={client}&{form}"))));
+        answer.map(Issued::sign).map_err(|error| error.error)
+    }
+
+    fn redeem(&mut self, client: &str, back: &str, code: &str) -> Result<TokenReply, &'static str> {
+        self.token(
+            client,
+            &format!("grant_type=authorization_code&code={code}&redirect_uri={back}&code_verifier={VERIFIER}"),
+        )
+    }
+
+    fn connect(&mut self, client: &str, back: &str, more: &str) -> TokenReply {
+        let code = self.code(&query(client, back, more)).expect("a code");
+        self.redeem(client, back, &code).expect("tokens")
+    }
+
+    fn refresh(&mut self, client: &str, tokens: &TokenReply, more: &str) -> Result<TokenReply, &'static str> {
+        let token = tokens.refresh_token.as_deref().expect("a refresh token");
+        self.token(client, &format!("grant_type=refresh_token&refresh_token={token}{more}"))
+    }
+
+    fn is_active(&mut self, server: &str, tokens: &TokenReply) -> bool {
+        let request = present(&basic(server, SECRET), &format!("token={}", tokens.access_token));
+        matches!(self.ask(Introspect::new(request)), Ok(Introspection::Active(_)))
+    }
+}
+
+fn query(client: &str, back: &str, more: &str) -> String {
+    let challenge = challenge(VERIFIER);
+    format!(
+        "client_id={client}&redirect_uri={back}&response_type=code&code_challenge={challenge}&code_challenge_method=S256{more}"
+    )
+}
+
+#[test]
+fn everything_is_off_until_a_server_exists() {
+    let mut mcp = Mcp::without_server();
+    for is_on in [false, true] {
+        let metadata = current_discovery(&mcp.flow.world.view);
+        assert_eq!(metadata["registration_endpoint"].is_string(), is_on);
+        assert_eq!(metadata["client_id_metadata_document_supported"] == true, is_on);
+        assert_eq!(mcp.register(json!({ "redirect_uris": [BACK] })).is_ok(), is_on);
+        assert_eq!((mcp.code(&query(DOCUMENT, BACK, "")).is_ok(), mcp.fetches > 0), (is_on, is_on));
+        assert_eq!(mcp.add("tools", json!({ "mcp_resource": TOOLS })).is_ok(), !is_on);
+    }
+}
+
+#[test]
+fn invalid_servers_are_refused() {
+    let mut mcp = Mcp::new();
+    let long = format!("https://b.example/{}", "a".repeat(MAX_MCP_RESOURCE_BYTES));
+    for url in [
+        "https://TOOLS.example/mcp/",
+        "http://b.example",
+        "https://b.example/?a",
+        "https://b.example#a",
+        ISSUER,
+        &long,
+    ] {
+        assert_eq!(mcp.add("b", json!({ "mcp_resource": url })), Err("mcp_resource".into()), "{url}");
+    }
+    let many: Vec<String> = (0..MAX_MCP_SCOPE_BYTES / 4).map(|number| format!("s{number:03}")).collect();
+    for (field, value) in [
+        ("scope", json!("openid")),
+        ("scope", json!("register_clients")),
+        ("scope", json!(many.join(" "))),
+        ("mcp_clients", json!(["*"])),
+        ("mcp_clients", json!(["a.example/path"])),
+        ("mcp_blocked_clients", json!(many[..=MAX_MCP_CLIENT_ENTRIES])),
+    ] {
+        assert_eq!(mcp.add("b", json!({ "mcp_resource": "https://b.example", field: value })), Err(field.into()));
+    }
+    for number in 1..MAX_MCP_SERVERS {
+        let server =
+            Client { name: "s".into(), mcp_resource: Some(format!("https://{number}.example")), ..Client::default() };
+        mcp.flow.world.put(&number.to_string(), &server);
+        mcp.flow.world.put(&number.to_string(), &McpServerMark {});
+    }
+    assert_eq!(mcp.add("b", json!({ "mcp_resource": "https://b.example" })), Err("mcp_resource".into()));
+}
+
+#[test]
+fn registration_stores_nothing_and_accepts_what_real_clients_send() {
+    let mut mcp = Mcp::new();
+    for (registered, used) in [
+        (BACK, BACK),
+        ("http://127.0.0.1:33418/", "http://127.0.0.1:50000/"),
+        ("http://localhost/callback", "http://localhost:50000/callback"),
+        ("cursor://anysphere.cursor-retrieval/oauth/callback", "cursor://anysphere.cursor-retrieval/oauth/callback"),
+    ] {
+        let cells = mcp.flow.world.view.cells.len();
+        let id = mcp.register(json!({
+            "redirect_uris": [registered], "grant_types": ["authorization_code", "urn:example:new"], "scope": "claudeai",
+            "token_endpoint_auth_method": "client_secret_post", "application_type": "web", "logo_uri": null, "new": {},
+        }));
+        let id = id.expect("registered");
+        assert_eq!(mcp.flow.world.view.cells.len(), cells);
+        let tokens = mcp.connect(&id, used, "&resource=https://TOOLS.example:443/mcp/&prompt=consent");
+        assert_eq!((&claims(&tokens.access_token)["aud"], mcp.is_active("tools", &tokens)), (&json!(TOOLS), true));
+        assert_eq!(mcp.token(&id, "grant_type=client_credentials").err(), Some("unauthorized_client"));
+    }
+    for uris in [
+        json!([]),
+        json!(["http://agent.example/back"]),
+        json!(["javascript:alert(1)"]),
+        json!(vec!["a.b:/"; MAX_MCP_REDIRECT_URIS + 1]),
+        json!([format!("{BACK}{}", "a".repeat(MAX_MCP_CLIENT_ID_BYTES * 3 / 4))]),
+    ] {
+        assert_eq!(mcp.register(json!({ "redirect_uris": uris })), Err("invalid_redirect_uri"), "{uris}");
+    }
+}
+
+#[test]
+fn tokens_have_only_the_scopes_of_the_server() {
+    let mut mcp = Mcp::new();
+    for (more, scope) in [
+        ("", "act ask"),
+        ("&scope=openid+email+offline_access", "act ask offline_access"),
+        ("&scope=ask+read+groups", "ask"),
+    ] {
+        let tokens = mcp.connect(DOCUMENT, BACK, more);
+        assert_eq!((tokens.scope.as_deref(), &tokens.id_token), (Some(scope), &None), "{more}");
+        assert!(mcp.flow.userinfo(&tokens).is_err());
+    }
+    let tokens = mcp.connect(DOCUMENT, BACK, "&scope=ask");
+    assert_eq!(mcp.refresh(DOCUMENT, &tokens, "&scope=act").err(), Some("invalid_scope"));
+    assert_eq!(mcp.refresh(DOCUMENT, &tokens, &format!("&resource={ISSUER}")).err(), Some("invalid_target"));
+    assert_eq!(mcp.refresh("https://other.example/c", &tokens, "").err(), Some("invalid_grant"));
+    mcp.add("files", json!({ "mcp_resource": "https://files.example", "scope": "ask" })).expect("valid");
+    assert!(!mcp.is_active("files", &tokens));
+    for (more, error) in [
+        (String::new(), "invalid_target"),
+        (format!("&resource={ISSUER}"), "invalid_target"),
+        (format!("&resource={TOOLS}&resource=https://files.example"), "invalid_target"),
+        (format!("&resource={TOOLS}&scope=read"), "invalid_scope"),
+    ] {
+        assert_eq!(mcp.code(&query(DOCUMENT, BACK, &more)), Err(error.into()), "{more}");
+    }
+}
+
+#[test]
+fn a_document_is_validated_and_fetched_only_for_a_signed_in_user() {
+    let mut mcp = Mcp::new();
+    assert!(matches!(mcp.ask(Authorize::new(&query(DOCUMENT, BACK, ""), None)), Authorization::SignIn { .. }));
+    for url in ["https://agent.example/", "https://u@agent.example/c", "https://agent.example/a/../c"] {
+        assert!(mcp.code(&query(url, BACK, "")).is_err(), "{url}");
+    }
+    assert_eq!(mcp.fetches, 0);
+    let (code, fetches) = (mcp.code(&query(DOCUMENT, BACK, "")).expect("a code"), mcp.fetches);
+    let tokens = mcp.redeem(DOCUMENT, BACK, &code).expect("tokens");
+    assert_ne!(mcp.refresh(DOCUMENT, &tokens, "").expect("refreshed").refresh_token, tokens.refresh_token);
+    assert_eq!(mcp.fetches, fetches);
+    let valid = mcp.document.clone();
+    for (field, value) in [
+        ("client_id", json!("https://agent.example/other.json")),
+        ("redirect_uris", json!(["https://agent.example/other"])),
+        ("client_secret", json!("secret")),
+        ("token_endpoint_auth_method", json!("client_secret_basic")),
+        ("token_endpoint_auth_method", json!("private_key_jwt")),
+        ("padding", json!("a".repeat(MAX_MCP_DOCUMENT_BYTES))),
+    ] {
+        mcp.document = valid.clone();
+        mcp.document[field] = value;
+        assert!(matches!(mcp.visit(&query(DOCUMENT, BACK, "")), Authorization::Broken { .. }), "{field}");
+    }
+}
+
+#[test]
+fn a_document_with_keys_requires_a_client_assertion() {
+    let (mut mcp, key) = (Mcp::new(), ForeignSigner::new(40));
+    mcp.document["token_endpoint_auth_method"] = "private_key_jwt".into();
+    mcp.document["jwks_uri"] = "https://agent.example/keys".into();
+    let code = mcp.code(&query(DOCUMENT, BACK, "")).expect("a code");
+    assert_eq!(mcp.redeem(DOCUMENT, BACK, &code).err(), Some("invalid_client"));
+    mcp.document = serde_json::from_str(&key.jwks()).expect("JSON");
+    let assertion = key.assertion(&mcp.flow.world, DOCUMENT, json!({}));
+    let kind = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+    let code = format!("{code}&client_assertion_type={kind}&client_assertion={assertion}");
+    assert!(mcp.redeem(DOCUMENT, BACK, &code).is_ok());
+}
+
+#[test]
+fn only_the_user_can_send_the_browser_to_an_unverified_site() {
+    let mut mcp = Mcp::new();
+    let request = query(DOCUMENT, BACK, "");
+    for query in [format!("{request}&prompt=none"), format!("{request}&max_age=x"), Authorize::refusal(&request)] {
+        assert!(matches!(mcp.visit(&query), Authorization::Broken { .. }), "{query}");
+    }
+    let Authorization::Consent(page) = mcp.visit(&request) else { panic!("no consent page") };
+    let shown = page.mcp.as_ref().expect("an MCP request");
+    assert_eq!(
+        (&*page.place, &*shown.resource, shown.publisher.as_deref()),
+        ("agent.example", TOOLS, Some("agent.example"))
+    );
+    assert!(matches!(mcp.visit(&Authorize::refusal(&page.request)), Authorization::Back(_)));
+    mcp.edit(json!({ "for": [] }));
+    let Authorization::Barred(page) = mcp.visit(&request) else { panic!("not barred") };
+    assert!(matches!(mcp.visit(&page.back), Authorization::Back(_)));
+}
+
+#[test]
+fn consent_covers_one_server_and_never_a_local_redirect() {
+    let mut mcp = Mcp::new();
+    mcp.add("files", json!({ "mcp_resource": "https://files.example", "scope": "ask act" })).expect("valid");
+    let request = |back, resource, scope| query(DOCUMENT, back, &format!("&resource={resource}&scope={scope}"));
+    let local = request("http://localhost:5/cb", TOOLS, "act");
+    for query in [&request(BACK, TOOLS, "ask"), &request(BACK, "https://files.example", "act"), &local, &local] {
+        assert!(matches!(mcp.visit(query), Authorization::Consent(_)), "{query}");
+        mcp.code(query).expect("a code");
+    }
+    assert!(matches!(mcp.visit(&request(BACK, TOOLS, "ask")), Authorization::Back(_)));
+    assert!(matches!(mcp.visit(&request(BACK, TOOLS, "act")), Authorization::Consent(_)));
+}
+
+#[test]
+fn connected_clients_are_listed_up_to_a_limit() {
+    let mut mcp = Mcp::new();
+    let listed = |mcp: &Mcp| mcp.flow.world.view.apps_of("eva", mcp.flow.world.now);
+    mcp.connect(DOCUMENT, "http://localhost:5/cb", "&scope=offline_access");
+    let app = listed(&mcp).remove(0);
+    assert_eq!(
+        (app.client, &*app.name, app.stays_connected),
+        (mcp_client_key(DOCUMENT), "Agent (agent.example)", true)
+    );
+    mcp.flow.world.now.0 += 2000;
+    for number in 0..MAX_MCP_CLIENTS_PER_USER {
+        let id =
+            mcp.register(json!({ "client_name": number.to_string(), "redirect_uris": [BACK] })).expect("registered");
+        mcp.code(&query(&id, BACK, "")).expect("a code");
+    }
+    assert_eq!(listed(&mcp).len(), MAX_MCP_CLIENTS_PER_USER);
+    assert!(listed(&mcp).iter().all(|app| app.client != mcp_client_key(DOCUMENT)));
+}
+
+#[test]
+fn each_restriction_applies_at_every_step() {
+    type Restrict = fn(&mut Mcp);
+    let restrictions: [(&str, Restrict); 7] = [
+        ("rule", |mcp| mcp.edit(json!({ "for": [] }))),
+        ("blocked host", |mcp| mcp.edit(json!({ "mcp_blocked_clients": ["*.Example"] }))),
+        ("allowed clients", |mcp| mcp.edit(json!({ "mcp_clients": ["dynamic", BACK] }))),
+        ("new URL", |mcp| mcp.edit(json!({ "mcp_resource": "https://moved.example" }))),
+        ("deletion", |mcp| mcp.ask(DeleteClient { id: "tools".into() }).expect("deleted")),
+        ("older build", |mcp| {
+            Arc::make_mut(&mut mcp.flow.world.view.config).without.capabilities.insert(Capability::MCP.0);
+        }),
+        ("concurrent duplicate", |mcp| {
+            let copy = mcp.flow.world.view.get::<Client>("tools").expect("the server").clone();
+            mcp.flow.world.put("twin", &copy);
+            mcp.flow.world.put("twin", &McpServerMark {});
+            mcp.flow.world.put("twin", &AppRule { groups: Some([].into()), ..AppRule::default() });
+        }),
+    ];
+    for (name, restrict) in restrictions {
+        let (mut mcp, request) = (Mcp::new(), query(DOCUMENT, BACK, &format!("&resource={TOOLS}")));
+        mcp.add("files", json!({ "mcp_resource": "https://files.example" })).expect("valid");
+        let tokens = mcp.connect(DOCUMENT, BACK, &format!("&resource={TOOLS}"));
+        let code = mcp.code(&request).expect("a code");
+        assert!(mcp.is_active("tools", &tokens), "{name}");
+        restrict(&mut mcp);
+        assert!(mcp.code(&request).is_err() && mcp.redeem(DOCUMENT, BACK, &code).is_err(), "{name}");
+        assert!(mcp.refresh(DOCUMENT, &tokens, "").is_err() && !mcp.is_active("tools", &tokens), "{name}");
+    }
+}
+
+#[test]
+fn an_allowed_host_admits_no_private_use_scheme_that_imitates_it() {
+    let mut mcp = Mcp::new();
+    mcp.edit(json!({ "mcp_clients": ["agent.example"] }));
+    assert!(mcp.code(&query(DOCUMENT, BACK, "")).is_ok());
+    for (back, is_allowed) in
+        [(BACK, true), ("evil://agent.example/back", false), ("https://notagent.example/", false)]
+    {
+        let id = mcp.register(json!({ "redirect_uris": [back] })).expect("registered");
+        assert_eq!(mcp.code(&query(&id, back, "")).is_ok(), is_allowed, "{back}");
+    }
+}
+
+#[test]
+fn stored_clients_pass_the_rule_of_the_server() {
+    let mut mcp = Mcp::new();
+    Arc::make_mut(&mut mcp.flow.world.view.config).registration = Registration::Open;
+    let id = mcp.register(json!({ "redirect_uris": [BACK] })).expect("registered");
+    let without_pkce = format!("client_id={id}&response_type=code&resource={TOOLS}");
+    assert_eq!(mcp.code(&without_pkce), Err("invalid_request".into()));
+    let own = Client {
+        auth_method: ClientAuthMethod::None,
+        ..mcp.flow.world.view.get::<Client>(&id).expect("stored").clone()
+    };
+    mcp.flow.world.put(&id, &own);
+    let configured =
+        Client { audience: vec![TOOLS.into()], redirect_uris: vec![APP.into()], is_self_registered: None, ..own };
+    mcp.flow.world.put("configured", &configured);
+    let clients = [(id.as_str(), BACK), ("configured", APP)];
+    let resource = format!("&resource={TOOLS}");
+    let tokens = clients.map(|(client, back)| mcp.connect(client, back, &resource));
+    assert!(tokens.iter().all(|tokens| mcp.is_active("tools", tokens)));
+    mcp.edit(json!({ "for": [] }));
+    for ((client, back), tokens) in clients.into_iter().zip(&tokens) {
+        assert_eq!(mcp.code(&query(client, back, &resource)), Err("barred from tools".into()));
+        assert!(mcp.refresh(client, tokens, &resource).is_err() && !mcp.is_active("tools", tokens), "{client}");
+    }
+}
