@@ -11,6 +11,12 @@ pub(super) fn routes() -> Routes {
 }
 
 /// The values for an app's settings that only a node knows. See [`super::facts`].
-pub(super) fn facts(_app: &App, _view: &View, _id: &str, _client: &Client) -> Values {
-    Values::new()
+pub(super) fn facts(_app: &App, view: &View, id: &str, client: &Client) -> Values {
+    let mut facts = Values::from([("mcp_issuer".to_owned(), view.config.issuer.clone())]);
+    let servers = view.mcp_servers_at(client.mcp_resource.as_deref().unwrap_or_default());
+    let others: Vec<&str> = servers.into_iter().map(|(other, _)| other).filter(|other| *other != id).collect();
+    if !others.is_empty() {
+        facts.insert("mcp_duplicates".to_owned(), others.join(", "));
+    }
+    facts
 }
