@@ -395,6 +395,17 @@ fn an_allowed_host_admits_no_private_use_scheme_that_imitates_it() {
 }
 
 #[test]
+fn a_node_that_lacks_an_app_does_not_treat_it_as_a_public_mcp_client() {
+    let mut mcp = Mcp::new();
+    let lagging = mcp.flow.world.view.clone();
+    let app = mcp.flow.world.view.get::<Client>("web").expect("an app").clone();
+    mcp.flow.world.register(DOCUMENT, app);
+    let code = mcp.code(&query(DOCUMENT, APP, "")).expect("a code");
+    mcp.flow.world.view = lagging;
+    assert_eq!(mcp.redeem(DOCUMENT, APP, &code).err(), Some("invalid_grant"));
+}
+
+#[test]
 fn stored_clients_pass_the_rule_of_the_server() {
     let mut mcp = Mcp::new();
     Arc::make_mut(&mut mcp.flow.world.view.config).registration = Registration::Open;

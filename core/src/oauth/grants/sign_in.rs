@@ -158,6 +158,9 @@ impl SignIn {
             let presentation = request.presentation.ok_or_else(gone)?;
             mcp.authenticate(request.on, &request.caller.id, presentation)?;
             presentation.mcp_server.get_or_init(|| mcp.server.clone());
+        } else if view.unstored_client(&request.caller.id).is_some() {
+            // An administrator chose an ID of this form, and the app has not reached this node. Its secret was not checked.
+            return Err(Stop::Missing(view.newer(DataKey::Client(request.caller.id.to_string())), gone()));
         }
         let client = self.client_key(&request.caller.id);
         let access = Subject::Access { user: &self.user, client };
