@@ -145,7 +145,9 @@ impl Decision for Register {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Value, OAuthError> {
         if self.is_for_mcp(on) {
-            return Ok((McpClient::register(&self.document)?, Vec::new()));
+            let mut record = McpClient::register(&self.document)?;
+            record["client_id_issued_at"] = on.now.wall.seconds().into();
+            return Ok((record, Vec::new()));
         }
         self.is_allowed(on)?;
         let client = Client { created: on.now.wall, ..profile(on, &self.document, &Client::default())? };

@@ -4,7 +4,8 @@ use serde_json::{Map, Value, json};
 use symbolon_core::uri;
 
 use super::{Connection, Format, NewApp, ProtocolSetup};
-use crate::recipes::{FilledSetting, Syntax};
+use crate::recipes::FilledSetting;
+use crate::recipes::quote::Syntax;
 
 /// The fact that lists the other apps with the same URL, which concurrent changes can create.
 const DUPLICATES: &str = "mcp_duplicates";
