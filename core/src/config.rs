@@ -103,6 +103,22 @@ pub const MAX_OPEN_USER_INVITATIONS: usize = 200;
 pub const MAX_INVITATION_USES: u32 = 1000;
 /// The most preset groups of a reusable invitation.
 pub const MAX_INVITATION_GROUPS: usize = 32;
+/// The most MCP servers.
+pub const MAX_MCP_SERVERS: usize = 256;
+/// The most bytes of an MCP server's URL.
+pub const MAX_MCP_RESOURCE_BYTES: usize = 512;
+/// The most bytes of an MCP server's scopes, with the spaces between them.
+pub const MAX_MCP_SCOPE_BYTES: usize = 1000;
+/// The most entries in an MCP server's list of allowed clients, and in its list of blocked clients.
+pub const MAX_MCP_CLIENT_ENTRIES: usize = 64;
+/// The most bytes of an MCP client's ID, which is the URL of its document or contains its registration.
+pub const MAX_MCP_CLIENT_ID_BYTES: usize = 1024;
+/// The most redirect URIs of an MCP client.
+pub const MAX_MCP_REDIRECT_URIS: usize = 32;
+/// The most bytes of a client ID metadata document.
+pub const MAX_MCP_DOCUMENT_BYTES: usize = 16 << 10;
+/// The most MCP clients that one user has connected. A further one revokes the least recently authorized.
+pub const MAX_MCP_CLIENTS_PER_USER: usize = 32;
 /// The most statements about members in one request.
 pub const MAX_STATEMENTS_AT_ONCE: usize = 16;
 /// The most pages that are read of each list in the GitHub API. A page has 100 entries.

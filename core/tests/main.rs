@@ -66,6 +66,7 @@ mod oauth_exchange;
 mod oauth_hints;
 mod oauth_listed;
 mod oauth_logout;
+mod oauth_mcp;
 mod oauth_outside;
 mod oauth_password_login;
 mod oauth_policies;

@@ -3,7 +3,7 @@
 
 use crate::config::MIN_CLIENT_SECRET_BYTES;
 use crate::crypto::hkdf32;
-use crate::state::{Client, Member, View, status};
+use crate::state::{Client, McpClientKind, Member, View, is_mcp_client_key, status};
 
 /// The login name of the user who is meant. Text that names no user becomes a fingerprint. The fingerprint is the same
 /// on every node, so that repeated attempts can be recognised, and it reveals nothing about the text without a wrapping
@@ -21,7 +21,8 @@ pub fn name_in_trail(state: &View, typed: &str) -> String {
 /// a misconfigured app may have swapped the two. Shorter ones stay readable, so that typing errors can be found.
 pub fn client_in_trail(state: &View, id: &str) -> String {
     let is_known = state.value(Client::COLLECTION, id).is_some() || state.is_denied(status::CLIENTS, id);
-    if is_known || id.len() < MIN_CLIENT_SECRET_BYTES {
+    let is_mcp_client = state.unstored_client(id) == Some(McpClientKind::Document) || is_mcp_client_key(id);
+    if is_known || is_mcp_client || id.len() < MIN_CLIENT_SECRET_BYTES {
         return id.to_owned();
     }
     format!("#{}", fingerprint(state, id).unwrap_or_default())

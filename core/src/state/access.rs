@@ -270,7 +270,9 @@ impl View {
             let is_own = |named: &str| named == id || own.unwrap_or_default().iter().any(|own| own == named);
             own.is_some() && audience.iter().any(|named| is_own(named.as_ref()))
         };
-        restricted.find(|id| is_meant(id) && self.may_use_after(user, id, is_mfa).is_err())
+        let mcp_server =
+            || audience.iter().find_map(|url| Some(self.barred_mcp_server(user, url.as_ref(), is_mfa)?.0));
+        restricted.find(|id| is_meant(id) && self.may_use_after(user, id, is_mfa).is_err()).or_else(mcp_server)
     }
 
     /// The clients for which this person has a denial.

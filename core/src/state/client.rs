@@ -274,6 +274,16 @@ pub struct Client {
     #[n(90)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mcp_resource: Option<String>,
+    /// The clients that may request tokens for an MCP server: URLs, hosts, or `dynamic` for all dynamically registered
+    /// clients. Defaults to all clients.
+    #[n(91)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mcp_clients: Option<Vec<String>>,
+    /// The clients that may not request tokens for an MCP server, in the same form as `mcp_clients`.
+    #[n(92)]
+    #[cbor(skip_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mcp_blocked_clients: Vec<String>,
 }
 
 impl Client {
@@ -365,6 +375,13 @@ impl Client {
         check_texts("authorization_details_types", self.authorization_details_types.iter(), MAX_ENTRIES, 256)?;
         let heard = self.token_groups.as_deref().unwrap_or_default();
         check_texts("token_groups", heard.iter(), MAX_ENTRIES, MAX_NAME_BYTES)?;
+        check_texts(
+            "mcp_clients",
+            self.mcp_clients.as_deref().unwrap_or_default().iter(),
+            MAX_ENTRIES,
+            MAX_URI_BYTES,
+        )?;
+        check_texts("mcp_blocked_clients", self.mcp_blocked_clients.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         let chosen = self.recipe.iter().flatten().flat_map(|(name, value)| [name, value]);
         check_texts("recipe", chosen.collect::<Vec<_>>().into_iter(), MAX_ENTRIES, 4 * MAX_URI_BYTES)?;
         check_texts("contacts", self.contacts.iter(), MAX_ENTRIES, 256)

@@ -42,6 +42,9 @@ pub struct Consent {
     /// Who gave it.
     #[n(6)]
     pub sub: Option<Sub>,
+    /// The name to list for an MCP client, which has no stored profile.
+    #[n(90)]
+    pub client_name: Option<String>,
 }
 
 impl Consent {
@@ -124,6 +127,7 @@ impl Member for Consent {
         {
             check_texts(field, texts.iter(), MAX_ENTRIES, MAX_URI_BYTES)?;
         }
+        check_text("client_name", self.client_name.as_deref().unwrap_or_default(), 2 * MAX_URI_BYTES)?;
         check_text("known", known, 16 << 10)
     }
 }

@@ -278,14 +278,16 @@ impl View {
         let mut apps: BTreeMap<&str, ListedApp> = allowed.collect();
         let lines: Vec<ListLine<'_>> = self.lines(user, APP, now).collect();
         // Clients are scanned only if this person has any app, which most people have not.
-        let clients = self.ids(Client::COLLECTION, "").take_while(|_| !lines.is_empty());
+        let unstored = self.consents(user).filter(|(_, consent)| consent.client_name.is_some());
+        let clients = self.ids(Client::COLLECTION, "").map(|id| &**id).chain(unstored.map(|(client, _)| client));
+        let clients = clients.take_while(|_| !lines.is_empty());
         for client in clients {
             let id = short(client);
             for line in lines.iter().filter(|line| line.name.starts_with(&id) && self.counts(line, user, client)) {
                 apps.entry(client).or_default().add(line);
             }
         }
-        apps.into_iter().filter_map(|(client, app)| self.named(client, app)).collect()
+        apps.into_iter().filter_map(|(client, app)| self.named(user, client, app)).collect()
     }
 
     /// The access that one app has to a user's data; `None` if it has none.
@@ -296,7 +298,7 @@ impl View {
                 app.get_or_insert_default().add(&line);
             }
         }
-        self.named(client, app?)
+        self.named(user, client, app?)
     }
 
     /// Whether an existing app has any access to a user's data, according to [`View::access_of`].
@@ -320,8 +322,10 @@ impl View {
         Some(ListedApp { since: given, latest: given, scopes, ..ListedApp::default() })
     }
 
-    fn named(&self, client: &str, app: ListedApp) -> Option<ListedApp> {
-        Some(ListedApp { client: client.to_owned(), name: self.get::<Client>(client)?.name.clone(), ..app })
+    fn named(&self, user: &str, client: &str, app: ListedApp) -> Option<ListedApp> {
+        let unstored = || self.of_user::<Consent>(user, &Consent::id(user, client))?.client_name.clone();
+        let name = self.get::<Client>(client).map(|client| client.name.clone()).or_else(unstored)?;
+        Some(ListedApp { client: client.to_owned(), name, ..app })
     }
 
     /// Whether the refresh token in this line has neither expired nor been revoked.

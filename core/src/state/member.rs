@@ -23,6 +23,7 @@ use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::factor_resets::{Enrolments, FactorResets};
 use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
+use super::mcp::McpServerMark;
 use super::policy::{ClusterPolicies, FilePolicyStart};
 use super::scope::Scope;
 use super::status;
@@ -66,6 +67,7 @@ pub const TABLE: &[Kind] = &[
     held::<InvitationUse>(),
     denials(status::INVITATIONS, "invitation_statuses"),
     held::<Consent>(),
+    held::<McpServerMark>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),
     held::<StoredSection>(),

@@ -1,10 +1,11 @@
 //! Capabilities that every member needs while a feature is in use. A node without one would ignore the feature
 //! unsafely, so its peers refuse its gossip and its tokens, and raise an alarm.
 
-use super::{Capability, ClusterPolicies, Collection, Member, NodeRecord, View};
+use super::{Capability, ClusterPolicies, Collection, McpServerMark, Member, NodeRecord, View};
 
 /// Each capability is required while its collection has a member.
-const REQUIRED: &[(Capability, Collection)] = &[(Capability::POLICIES, ClusterPolicies::COLLECTION)];
+const REQUIRED: &[(Capability, Collection)] =
+    &[(Capability::POLICIES, ClusterPolicies::COLLECTION), (Capability::MCP, McpServerMark::COLLECTION)];
 
 impl Collection {
     /// Whether a change to this collection may change the required capabilities.

@@ -28,6 +28,7 @@ mod keys;
 mod ledger;
 mod links;
 mod mailed_links;
+mod mcp;
 mod names;
 mod own_email;
 mod passkeys;
@@ -54,6 +55,7 @@ use tokio::sync::Mutex;
 pub use apps::App;
 pub use http::{Browsers, check_route_table};
 pub use ledger::{Ledger, Who};
+pub use mcp::client_document;
 pub use providers::directory;
 pub use rechecks::DirectoryState;
 pub use transport::Transport;
@@ -149,6 +151,7 @@ tasks! {
     RemoveTokenOwner remove_token_owner 1 "disable and delete the owner of API tokens",
     UseApiToken use_api_token 1 "a script tests the limits of its API token",
     Register register 1 "an app registers itself and requests authorization from PERSON",
+    UseMcp use_mcp 1 "MCP clients get tokens for PERSON, and lose them",
     Race race 3 "two nodes change PERSON or APP concurrently",
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",
     TryRoutes try_routes 10 "a caller with one role requests every route",

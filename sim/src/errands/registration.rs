@@ -25,8 +25,10 @@ impl Caller {
         let own = Request::grant(&self.probe(), &self.ledger, App::Stranger, "client_credentials");
         let ordinary = self.tokens(&own.with("scope", "read")).await?.access_token;
         for token in [None, Some(ordinary.clone())] {
+            // While an MCP server exists, a caller without a token gets a client ID that is valid only for MCP.
+            let answer = self.probe().ask(Register::new(document.clone(), token));
             ensure!(
-                self.probe().ask(Register::new(document.clone(), token)).is_err(),
+                !answer.is_ok_and(|answer| answer["registration_access_token"].is_string()),
                 "an app can be registered without a valid token"
             );
         }

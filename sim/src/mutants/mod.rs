@@ -15,6 +15,7 @@ macro_rules! plan {
 mod api_tokens;
 mod catalogue;
 mod invitations;
+mod mcp;
 mod member;
 mod names;
 mod policies;

@@ -69,6 +69,7 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
         without.collections.extend([ApiToken::COLLECTION.0, symbolon_core::state::status::API_TOKENS.0]);
         without.collections.extend([Alias::COLLECTION.0, AliasOwner::COLLECTION.0]);
         without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
+        without.collections.insert(symbolon_core::state::McpServerMark::COLLECTION.0);
         without.entries.insert(EntryKind::RETIRED_KEY.0);
     }
     if plan.is_older(place) {
@@ -119,6 +120,9 @@ pub fn config_on_disk(config: &Arc<Config>, lacks_cluster_key: bool) -> Arc<Conf
 pub fn work(work: Work) -> Worked {
     match work {
         Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
+        Work::Fetch { address, .. } => {
+            Worked::Fetched { text: errands::client_document(&address), address, is_fresh: true }
+        }
         other => testkit::work(other),
     }
 }

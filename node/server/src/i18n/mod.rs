@@ -151,7 +151,8 @@ texts! {
         wrong_code, wrong_recovery_code, only_codes
     }
     consent: Consent {
-        title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks
+        title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks,
+        mcp_server(server), unverified, published_by(host), local_redirect
     }
     scopes: Scopes {
         openid, openid_detail, profile, profile_detail, email, phone, address, groups,

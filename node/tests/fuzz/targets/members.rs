@@ -38,6 +38,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Group>,
     same::<Origin>,
     same::<Consent>,
+    same::<McpServerMark>,
     same::<ExchangeRule>,
     same::<SubjectSalt>,
     same::<UpstreamIdentity>,
@@ -122,6 +123,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&Group { description: Some("All".into()), ..Group::default() }),
         of(&Origin {}),
         of(&consent()),
+        of(&McpServerMark {}),
         of(&ExchangeRule::sample(1)),
         of(&SubjectSalt { salt: [6; 32] }),
         of(&UpstreamIdentity {
@@ -199,6 +201,7 @@ fn consent() -> Consent {
         addresses: ["https://shop.example/back".to_owned()].into(),
         known: String::new(),
         given: Wall(7),
+        client_name: None,
         sub: Some(Sub([8; 16])),
     }
 }

@@ -5,6 +5,7 @@
 #![allow(dead_code, reason = "each caller uses a part")]
 
 mod keys;
+mod mcp;
 mod members;
 mod peers;
 mod provider;
@@ -44,6 +45,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "passkey", check: requests::passkey, seeds: requests::passkeys },
     Target { name: "certificate", check: requests::certificate, seeds: requests::certificates },
     Target { name: "registration", check: requests::registration, seeds: requests::registrations },
+    Target { name: "mcp_client", check: mcp::client, seeds: mcp::clients },
     Target { name: "operator_proof", check: requests::operator_proof, seeds: requests::operator_proofs },
     Target { name: "proxy_header", check: requests::proxy_header, seeds: requests::proxy_headers },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },

@@ -2,7 +2,7 @@
 
 use symbolon_core::admin::{Manage, ManageRegistration};
 use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{Allow, AnswerDevice, Authorization, Authorize, TokenReply};
+use symbolon_core::oauth::{Allow, AnswerDevice, Authorization, Authorize, TakeBack, TokenReply};
 use zeroize::Zeroizing;
 
 use super::browser::SESSION;
@@ -116,8 +116,20 @@ impl HttpNode {
 
     pub(in crate::errands) async fn register(&self, document: &Value, permit: &str) -> Result<Value> {
         let request = with_json(Method::POST, "/register", document);
-        ensure!(!self.send(request.clone()).await?.is_success(), "an app was registered without a token");
+        let answer = self.send(request.clone()).await?.json().unwrap_or_default();
+        ensure!(answer["registration_access_token"].is_null(), "an app was registered without a token");
         self.send(bearing(request, permit)).await?.json()
+    }
+
+    pub(in crate::errands) async fn register_without_token(&self, document: &Value) -> Result<Value> {
+        self.send(with_json(Method::POST, "/register", document)).await?.json()
+    }
+
+    /// Revokes consent for a client that has no page in the console.
+    pub(in crate::errands) async fn revoke_mcp_client(&self, TakeBack { user, client }: &TakeBack) -> Result<()> {
+        let is_done = self.admin_api_accepts(Method::DELETE, &format!("users/{user}/apps/{client}")).await?;
+        ensure!(is_done, "an MCP client's access to {user}'s account cannot be revoked");
+        Ok(())
     }
 
     pub(super) async fn manage_registration(&self, question: &ManageRegistration) -> AnswerOf<ManageRegistration> {

@@ -53,7 +53,10 @@ fn render(view: &View, id: &str, client: &Client) -> ClientResponse {
     profile.retain(|name, _| !["client_name", "token_endpoint_auth_method", "recipe"].contains(&name.as_str()));
     // An undefined scope may be misspelt, so the answer names it. This is not an error: the scope may be defined later,
     // or on a node whose changes have not arrived yet.
-    let is_defined = |scope: &str| STANDARD_SCOPES.contains(&scope) || view.get::<Scope>(scope).is_some();
+    // An MCP server defines its own scopes.
+    let is_defined = |scope: &str| {
+        client.mcp_resource.is_some() || STANDARD_SCOPES.contains(&scope) || view.get::<Scope>(scope).is_some()
+    };
     let EffectiveRule { groups, second_factor, for_each_of, undefined_groups } = rule_of(view, id);
     ClientResponse {
         client_id: id.to_owned(),

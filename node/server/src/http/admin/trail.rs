@@ -189,7 +189,7 @@ impl App {
         let answered = self.ask(actor.clone(), question, None).await?;
         if let Authorization::Barred(turned) = &answered.0 {
             let person = Actor::User(turned.user.clone());
-            self.note_refusal(&person, Authorize::NAME, client.clone(), turned.why.name());
+            self.note_refusal(&person, Authorize::NAME, turned.app.id.clone(), turned.why.name());
         }
         if let Some(why) = answered.0.refusal()
             && let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick)

@@ -90,13 +90,14 @@ pub(super) fn registration() -> Vec<Operation> {
         post(
             "/register",
             "Registers a client (RFC 7591). The `clients.registration` option determines whether a token is \
-             required.",
+             required. While an MCP server is registered, a request without a token can instead get a public client \
+             that is valid only for MCP servers, and has no registration access token.",
         )
         .of_oauth()
         .by(TokenOrAnybody)
         .json(document(), json!({ "redirect_uris": ["https://app.example.org/back"] }))
         .fails(&[429])
-        .gives(201, record()),
+        .gives(201, all(&[a("Client"), newly_registered()])),
         manage(get(id, "Returns a client registration. Requires its registration access token (RFC 7592)."))
             .gives(200, record()),
         manage(put(id, "Replaces a client registration."))
@@ -215,6 +216,17 @@ fn registered() -> Value {
     json!({
         "registration_access_token": "",
         "registration_client_uri": "",
+        "client_secret?": "",
+        "client_secret_expires_at?": 0,
+        "response_types": ["code"],
+    })
+}
+
+/// Like [`registered`]. The registration of an MCP client is not stored, so it cannot be managed.
+fn newly_registered() -> Value {
+    json!({
+        "registration_access_token?": "",
+        "registration_client_uri?": "",
         "client_secret?": "",
         "client_secret_expires_at?": 0,
         "response_types": ["code"],
