@@ -30,6 +30,7 @@ mod keys;
 mod ledger;
 mod links;
 mod mailed_links;
+mod mcp;
 mod names;
 mod own_email;
 mod passkeys;
@@ -57,6 +58,7 @@ pub use apps::App;
 pub use http::{Browsers, check_route_table};
 pub use kerberos::ticket_owner;
 pub use ledger::{Ledger, Who};
+pub use mcp::client_document;
 pub use providers::directory;
 pub use rechecks::DirectoryState;
 pub use transport::Transport;
@@ -156,6 +158,7 @@ tasks! {
     AddAppPassword add_app_password 1 "PERSON creates an app password",
     EndAppPasswords end_app_passwords 1 "revoke a user's app passwords in several ways",
     Register register 1 "an app registers itself and requests authorization from PERSON",
+    UseMcp use_mcp 1 "MCP clients get tokens for PERSON, and lose them",
     Race race 3 "two nodes change PERSON or APP concurrently",
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",
     TryRoutes try_routes 10 "a caller with one role requests every route",

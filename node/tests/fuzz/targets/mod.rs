@@ -7,6 +7,7 @@
 mod forward_auth;
 mod kerberos;
 mod keys;
+mod mcp;
 mod members;
 mod peers;
 mod provider;
@@ -46,6 +47,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "passkey", check: requests::passkey, seeds: requests::passkeys },
     Target { name: "certificate", check: requests::certificate, seeds: requests::certificates },
     Target { name: "registration", check: requests::registration, seeds: requests::registrations },
+    Target { name: "mcp_client", check: mcp::client, seeds: mcp::clients },
     Target { name: "operator_proof", check: requests::operator_proof, seeds: requests::operator_proofs },
     Target { name: "proxy_header", check: requests::proxy_header, seeds: requests::proxy_headers },
     Target { name: "forward_auth", check: forward_auth::request, seeds: forward_auth::requests },
