@@ -26,6 +26,10 @@ pub const MAX_PART_BYTES: usize = 256 << 10;
 pub const MAX_VALUE_BYTES: usize = 64 << 10;
 /// Bytes of one cell id.
 pub const MAX_ID_BYTES: usize = 256;
+/// The most public paths of a forward auth app.
+pub const MAX_PUBLIC_PATHS: usize = 24;
+/// Bytes of one public path.
+pub const MAX_PUBLIC_PATH_BYTES: usize = 64;
 /// Bytes of a node's address.
 pub const MAX_ADDRESS_BYTES: usize = 1024;
 /// Cells of one delta in all parts together, as a receiver stages them.
@@ -68,6 +72,17 @@ pub const MAX_STAY_TTL: Duration = Duration::from_secs(29 * 24 * 3600);
 pub const MAX_SESSION_AGE: Duration = Duration::from_secs(60 * 24 * 3600);
 /// The most earlier sign-ins that a session cookie records.
 pub const MAX_EARLIER_SIGN_INS: usize = 16;
+/// The most origins and wildcards of one forward auth app.
+pub const MAX_APP_ORIGINS: usize = 64;
+/// How long the code is valid that carries a session to a protected site.
+pub const SITE_CODE_TTL: Duration = Duration::from_secs(50);
+/// The longest path and query to which a browser returns after signing in for a protected site. Its cookie and the
+/// redirect then fit into the 4 KiB of response headers that nginx accepts by default.
+pub const MAX_RETURN_PATH_BYTES: usize = 2400;
+/// The total size of the cookies of unfinished sign-ins on one site, beyond which further sign-ins share one cookie.
+pub const MAX_PENDING_COOKIE_BYTES: usize = 3000;
+/// The longest value of the `Remote-Groups` header.
+pub const MAX_REMOTE_GROUPS_BYTES: usize = 3072;
 /// The most single revocations per day for one owner, such as of the tokens that one client holds for one person. One
 /// more revokes everything of this owner, with a cutoff.
 pub const MAX_VOIDED: u32 = 1024;
@@ -105,8 +120,33 @@ pub const MAX_INVITATION_USES: u32 = 1000;
 pub const MAX_INVITATION_GROUPS: usize = 32;
 /// The most valid app passwords at which a user can create another. Concurrent creations on other nodes may exceed it.
 pub const MAX_APP_PASSWORDS: usize = 20;
+/// The most MCP servers.
+pub const MAX_MCP_SERVERS: usize = 256;
+/// The most bytes of an MCP server's URL.
+pub const MAX_MCP_RESOURCE_BYTES: usize = 512;
+/// The most bytes of an MCP server's scopes, with the spaces between them.
+pub const MAX_MCP_SCOPE_BYTES: usize = 1000;
+/// The most entries in an MCP server's list of allowed clients, and in its list of blocked clients.
+pub const MAX_MCP_CLIENT_ENTRIES: usize = 64;
+/// The most bytes of an MCP client's ID, which is the URL of its document or contains its registration.
+pub const MAX_MCP_CLIENT_ID_BYTES: usize = 1024;
+/// The most redirect URIs of an MCP client.
+pub const MAX_MCP_REDIRECT_URIS: usize = 32;
+/// The most bytes of a client ID metadata document.
+pub const MAX_MCP_DOCUMENT_BYTES: usize = 16 << 10;
+/// The most MCP clients that one user has connected. A further one revokes the least recently authorized.
+pub const MAX_MCP_CLIENTS_PER_USER: usize = 32;
 /// The most statements about members in one request.
 pub const MAX_STATEMENTS_AT_ONCE: usize = 16;
+/// The largest `Negotiate` token, in bytes. In base64, it leaves 10 KiB of a request's head for the other headers.
+pub const MAX_KERBEROS_TOKEN_BYTES: usize = 40 << 10;
+/// The longest Kerberos principal of a user, in bytes, including the realm.
+pub const MAX_PRINCIPAL_BYTES: usize = 256;
+/// How long a used Kerberos authenticator is remembered. It is valid for twice the acceptor's `clockskew`, which is
+/// 5 minutes by default.
+pub const KERBEROS_REPLAY_TTL: Duration = Duration::from_secs(3600);
+/// The most enabled HBAC rules for the issuer's host. With more, no rule applies.
+pub const MAX_HBAC_RULES: usize = 1024;
 /// The most pages that are read of each list in the GitHub API. A page has 100 entries.
 pub const MAX_GITHUB_PAGES: usize = 10;
 /// The most lookups of locally missing data that may wait for peers at one time.
@@ -267,6 +307,26 @@ pub struct Upstream {
     pub allows_missing_nonce: bool,
     /// Whether PKCE parameters are omitted, for providers that reject them.
     pub skips_pkce: bool,
+    /// The Kerberos realm of the directory's users; empty if they cannot sign in with a ticket.
+    pub kerberos_realm: String,
+    /// Whether a ticket is requested only after the user has chosen Kerberos on the sign-in page.
+    pub is_kerberos_manual: bool,
+}
+
+impl Upstream {
+    /// The value in the directory's groups claim for a user whom the HBAC rules allow. It is mapped like any other.
+    pub const HBAC: &str = "symbolon:hbac";
+
+    /// Adds the mapping for the users whom the HBAC rules allow, unless `group` is empty.
+    pub fn with_hbac_group(mut self, group: &str) -> Upstream {
+        self.groups.extend((!group.is_empty()).then(|| (Upstream::HBAC.to_owned(), group.to_owned())));
+        self
+    }
+
+    /// The group of the users whom the HBAC rules allow.
+    pub fn hbac_group(&self) -> Option<&str> {
+        self.groups.iter().find(|(value, _)| value == Upstream::HBAC).map(|(_, group)| group.as_str())
+    }
 }
 
 /// The protocol of an upstream provider.

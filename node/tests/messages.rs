@@ -12,6 +12,7 @@ use symbolon_server::recipes;
 /// Where such sentences arise.
 const PLACES: &[&str] = &[
     "core/src/admin/",
+    "core/src/apps/",
     "core/src/ask/",
     "core/src/login/",
     "core/src/oauth/",
@@ -33,10 +34,12 @@ const PARTLY_SHOWN: &[&str] = &[
     "node/server/src/config/",
     "node/server/src/mail/message.rs",
     "node/server/src/pki/pem.rs",
+    "node/server/src/recipes/protocols/",
     "node/server/src/settings/",
 ];
 /// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[
+    "node/server/src/http/apps/forward_auth/response.rs",
     "node/server/src/http/login/browsers.rs",
     "node/server/src/http/peer/gossip.rs",
     "node/server/src/http/peer/join.rs",
@@ -225,11 +228,15 @@ const WITHOUT_A_LINE: &[&str] = &[
     "continue_session",
     "demand_second_factor",
     "find_way_back",
+    "forward_auth_callback",
+    "forward_auth_check",
     "has_ended",
     "keep_in_browser",
     "is_known_browser",
     "list_session",
     "mail_link",
+    "may_negotiate",
+    "needs_fresh_sign_in",
     "new_passkey_by_link",
     "read_email_link",
     "read_enrolment",

@@ -8,6 +8,8 @@ mod browser;
 mod directory;
 mod enrolment;
 mod form_secret;
+pub mod hbac;
+mod kerberos;
 mod link;
 mod listing;
 pub mod operator;
@@ -19,6 +21,7 @@ mod renewal;
 pub(crate) mod sealed;
 mod second;
 pub mod session;
+mod site_session;
 pub mod totp;
 mod typed;
 mod upstream;
@@ -29,8 +32,8 @@ pub use account::{
     NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream,
 };
 pub use app_password::{
-    AppPasswordDenial, CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords,
-    is_app_password,
+    AppPasswordDenial, AppPasswordStatus, CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME,
+    RevokeAppPasswords, is_app_password,
 };
 pub use browser::KeepInBrowser;
 pub use directory::{
@@ -41,6 +44,7 @@ pub use enrolment::{
     BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, DemandSecondFactor, ENROLMENT_TTL_MS, Enrol, Enrolled,
     Enrolling, EnrolmentProof, FirstFactor, ReadEnrolment, ResumeEnrolment,
 };
+pub use kerberos::{KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault};
 pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
 pub use link::{
     AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,
@@ -59,5 +63,6 @@ pub use second::{
     Awaited, FactorProof, Passed, ReadTicket, ShowSecondFactor, TRUST_TTL_MS, Ticket, TrustBrowser, admit,
 };
 pub use session::{OpenLinkSession, OpenSession, Session, SessionFault};
+pub(crate) use site_session::{SiteBinding, SiteSession, SiteSessionFault};
 pub use typed::{client_in_trail, name_in_trail};
 pub use upstream::{LogInFromUpstream, MAX_ACCOUNTS, TieUpstream, UpstreamFault, Vouched};

@@ -19,7 +19,7 @@ use super::{Form, OAuthError, form};
 use crate::ask::{Context, Stop};
 use crate::config::MAX_ID_BYTES;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
+use crate::state::{AppProtocol, Client, ClientAuthMethod, ClientSecret, DataKey, REDEMPTION_BYTES};
 use crate::time::Wall;
 
 /// The most bytes of an `Authorization` header that is accepted.
@@ -37,13 +37,15 @@ pub struct Presentation {
     /// The certificate of its connection.
     pub(super) certificate: Option<Arc<ClientCertificate>>,
     /// Whether the client assertion is used for the first time.
-    assertion: Once,
+    pub(super) assertion: Once,
     /// Caches the decrypted code or token from the request's form.
     pub(super) opened: UnsealCache,
     /// A random id of this request. It stays the same when the request is decided several times.
     tag: OnceLock<[u8; REDEMPTION_BYTES]>,
     /// The login name of the person whose tokens were asked for, once they were found.
     pub(super) person: OnceLock<String>,
+    /// The ID of the MCP server for which tokens were asked for, once it was found.
+    pub(super) mcp_server: OnceLock<String>,
 }
 
 /// The value of an `Authorization` header, which is wiped when dropped and never shown.
@@ -55,7 +57,17 @@ impl Presentation {
         let authorization = authorization.map(|text| AuthorizationHeader(Zeroizing::new(text.to_owned())));
         let (proof, certificate, tag, person) = (None, None, OnceLock::new(), OnceLock::new());
         let (assertion, opened) = (Once::default(), UnsealCache::default());
-        Presentation { authorization, form, proof, certificate, assertion, opened, tag, person }
+        Presentation {
+            authorization,
+            form,
+            proof,
+            certificate,
+            assertion,
+            opened,
+            tag,
+            person,
+            mcp_server: OnceLock::new(),
+        }
     }
 
     /// This request with a DPoP proof.
@@ -73,6 +85,12 @@ impl Presentation {
     /// Eight random bytes that identify this request.
     pub(super) fn tag(&self, on: &Context<'_>) -> [u8; REDEMPTION_BYTES] {
         *self.tag.get_or_init(|| *on.crypto.bytes())
+    }
+
+    /// Like [`Presentation::names`], with the short name of an MCP client.
+    pub(super) fn audit_name(&self) -> String {
+        let mcp_client = self.form.get("client_id").filter(|id| crate::state::McpClientKind::of(id).is_some());
+        mcp_client.map_or_else(|| self.names(), super::mcp::audit_name)
     }
 
     /// The client id in the request, for the audit trail. Nothing is verified.
@@ -101,12 +119,35 @@ struct Credentials<'a> {
     assertion: Option<Assertion<'a>>,
 }
 
-/// Authenticates the client of a request. If that fails, a peer may have newer data: the client may have been created,
-/// or its secret changed, on that peer a moment ago.
+/// The error for an app of another protocol at an OAuth endpoint.
+pub(super) const NOT_OAUTH: &str = "this app does not use OAuth 2.0 or OpenID Connect";
+
+/// Authenticates an OAuth client. Apps of other protocols are refused.
 pub(super) fn authenticate<'a>(
     on: &Context<'a>,
     presentation: &'a Presentation,
 ) -> Result<Caller<'a>, Stop<OAuthError>> {
+    authenticate_as(on, presentation, &[AppProtocol::OpenId])
+}
+
+/// Authenticates an app that uses one of these protocols.
+pub(super) fn authenticate_as<'a>(
+    on: &Context<'a>,
+    presentation: &'a Presentation,
+    protocols: &[AppProtocol],
+) -> Result<Caller<'a>, Stop<OAuthError>> {
+    let caller = verify_credentials(on, presentation)?;
+    if protocols.contains(&caller.client.protocol()) {
+        return Ok(caller);
+    }
+    // The ID may have been given to a new app on another node a moment ago.
+    let wanted = on.state.newer(DataKey::Client(caller.id.into_owned()));
+    Err(Stop::Missing(wanted, OAuthError::unauthorized_client(NOT_OAUTH)))
+}
+
+/// Authenticates the client of a request. If that fails, a peer may have newer data: the client may have been created,
+/// or its secret changed, on that peer a moment ago.
+fn verify_credentials<'a>(on: &Context<'a>, presentation: &'a Presentation) -> Result<Caller<'a>, Stop<OAuthError>> {
     let Credentials { id, secret, assertion } = credentials(presentation)?;
     // Everything is looked up and hashed before anything is decided, so that each refusal costs the same.
     let hash = |form: usize| -> [u8; 32] {

@@ -6,7 +6,7 @@ use serde::{Serialize, Serializer};
 use serde_json::{Map, Value, json};
 
 use super::claims::for_access_token;
-use super::client::{Caller, authenticate};
+use super::client::{Caller, authenticate_as};
 use super::outside::{self, Outside};
 use super::pairwise;
 use super::person::{Gone, Person, person};
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, DataKey, Namespace, View};
+use crate::state::{AppProtocol, Client, DataKey, Namespace, View};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,7 +130,7 @@ impl Introspect {
     }
 
     fn answer(&self, on: &Context<'_>) -> Result<Outcome<Result<Introspection, OAuthError>>, Stop<OAuthError>> {
-        let caller = authenticate(on, &self.presentation)?;
+        let caller = authenticate_as(on, &self.presentation, &[AppProtocol::OpenId, AppProtocol::Mcp])?;
         if !caller.client.is_confidential() {
             return Err(OAuthError::invalid_client("only confidential clients can introspect tokens").into());
         }
@@ -205,7 +205,12 @@ fn is_for(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
 
 /// Whether a token is a client's own, or meant for it. A resource server has the audience that it stands for in its own profile.
 pub(super) fn concerns(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
-    let names = |audience: &String| *audience == *caller.id || caller.client.audience.contains(audience);
+    let resource = &caller.client.mcp_resource;
+    let is_resource =
+        |audience: &str| resource.is_some() && crate::state::canonical_mcp_resource(audience) == *resource;
+    let names = |audience: &String| {
+        *audience == *caller.id || caller.client.audience.contains(audience) || is_resource(audience)
+    };
     let is_meant = match &claims.aud {
         Audience::One(audience) => names(audience),
         Audience::Many(audiences) => audiences.iter().any(names),

@@ -17,7 +17,9 @@ use super::token::{Issued, signer};
 use super::{Form, OAuthError};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::login::Session;
-use crate::state::{Claims, Client, DataKey, EntryValue, GrantId, REDEMPTION_BYTES, Subject, TOKEN_CLAIMS, View};
+use crate::state::{
+    AppProtocol, Claims, Client, DataKey, EntryValue, GrantId, REDEMPTION_BYTES, Subject, TOKEN_CLAIMS, View,
+};
 use crate::time::Wall;
 
 /// Renewals after one log-in.
@@ -204,7 +206,17 @@ fn issue(on: &Context<'_>, client: &Client, mut next: Renewal) -> Result<Issued,
     let caller = Caller { id: next.client.as_str().into(), client };
     let form = Form::parse(b"").expect("an empty form is one");
     let (opened, tag, person) = (&UnsealCache::default(), *on.crypto.bytes(), &OnceLock::new());
-    let request = GrantRequest { on, caller: &caller, form: &form, opened, signer, bound: None, tag, person };
+    let request = GrantRequest {
+        presentation: None,
+        on,
+        caller: &caller,
+        form: &form,
+        opened,
+        signer,
+        bound: None,
+        tag,
+        person,
+    };
     next.sign_in.judge(&request)?;
     let claims = on.state.claims_of(&next.sign_in.user);
     if !next.wish.is_met(&claims) {
@@ -251,7 +263,11 @@ fn client<'a>(on: &Context<'a>, id: &str) -> Result<&'a Client, Stop<OAuthError>
     let unknown =
         || OAuthError::temporarily_unavailable("the client specified in tokens.password_login does not exist");
     let missing = || Stop::Missing(on.state.newer(DataKey::Client(id.to_owned())), unknown());
-    on.state.get::<Client>(id).ok_or_else(missing)
+    let client = on.state.get::<Client>(id).ok_or_else(missing)?;
+    match client.protocol() == AppProtocol::OpenId {
+        true => Ok(client),
+        false => Err(OAuthError::unauthorized_client(super::client::NOT_OAUTH).into()),
+    }
 }
 
 impl std::fmt::Debug for RenewLogin {

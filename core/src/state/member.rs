@@ -24,6 +24,7 @@ use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::factor_resets::{Enrolments, FactorResets};
 use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
+use super::mcp::McpServerMark;
 use super::policy::{ClusterPolicies, FilePolicyStart};
 use super::scope::Scope;
 use super::status;
@@ -61,7 +62,7 @@ pub const TABLE: &[Kind] = &[
     held::<ApiToken>(),
     denials(status::API_TOKENS, "api_token_statuses"),
     held::<AppPassword>(),
-    denials(status::APP_PASSWORDS, "app_password_marks"),
+    denials(status::APP_PASSWORDS, "app_password_statuses"),
     held::<Alias>(),
     held::<AliasOwner>(),
     held::<EmailChange>(),
@@ -69,10 +70,12 @@ pub const TABLE: &[Kind] = &[
     held::<InvitationUse>(),
     denials(status::INVITATIONS, "invitation_statuses"),
     held::<Consent>(),
+    held::<McpServerMark>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),
     held::<StoredSection>(),
     held::<SiteLogo>(),
+    held::<super::AppOrigin>(),
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),
     held::<SharedSecrets>(),

@@ -13,6 +13,7 @@ mod access;
 mod account_conflicts;
 mod accounts;
 mod api_tokens;
+mod app_passwords;
 mod apps;
 mod authorization;
 mod caller;
@@ -24,10 +25,12 @@ mod hints;
 mod http;
 mod invitations;
 mod isolation;
+mod kerberos;
 mod keys;
 mod ledger;
 mod links;
 mod mailed_links;
+mod mcp;
 mod names;
 mod own_email;
 mod passkeys;
@@ -53,7 +56,9 @@ use tokio::sync::Mutex;
 
 pub use apps::App;
 pub use http::{Browsers, check_route_table};
+pub use kerberos::ticket_owner;
 pub use ledger::{Ledger, Who};
+pub use mcp::client_document;
 pub use providers::directory;
 pub use rechecks::DirectoryState;
 pub use transport::Transport;
@@ -101,6 +106,8 @@ tasks! {
     SignInElsewhere sign_in_elsewhere 1 "a user with the same name as PERSON signs in through an upstream provider",
     SignInByDirectory sign_in_by_directory 1 "a directory user signs in with a password",
     LeaveDirectory leave_directory 1 "a signed-in user is removed from the directory or locked there",
+    SignInWithKerberos sign_in_with_kerberos 1 "a directory user signs in with a Kerberos ticket",
+    ChangeHbacRules change_hbac_rules 1 "the HBAC rules stop allowing two signed-in users",
     EndSessions end_sessions 1 "end all sessions of PERSON",
     EndEverything end_everything 1 "revoke all sessions and tokens in the cluster",
     ChangePassword change_password 1 "PERSON changes their password",
@@ -148,11 +155,15 @@ tasks! {
     RevokeApiToken revoke_api_token 1 "revoke an API token while another node transfers it",
     RemoveTokenOwner remove_token_owner 1 "disable and delete the owner of API tokens",
     UseApiToken use_api_token 1 "a script tests the limits of its API token",
+    AddAppPassword add_app_password 1 "PERSON creates an app password",
+    EndAppPasswords end_app_passwords 1 "revoke a user's app passwords in several ways",
     Register register 1 "an app registers itself and requests authorization from PERSON",
+    UseMcp use_mcp 1 "MCP clients get tokens for PERSON, and lose them",
     Race race 3 "two nodes change PERSON or APP concurrently",
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",
     TryRoutes try_routes 10 "a caller with one role requests every route",
     FollowPages follow_pages 5 "a browser follows the redirects from an app to the node and back",
+    OpenProtectedSite open_protected_site 1 "PERSON opens sites that forward auth protects",
     EditOwnProfile edit_own_profile 1 "a user changes their name and email address on the account page",
     FillInConsole fill_in_console 3 "an administrator submits forms in the console",
     Guess guess 3 "an attacker guesses credentials until rate limited",
@@ -167,7 +178,9 @@ impl Task {
     /// Whether the task tests the HTTP interface itself, and so runs only in turmoil mode.
     pub fn needs_http(self) -> bool {
         use Task::*;
-        matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+        matches!(self, OpenProtectedSite)
+            || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+            || matches!(self, SignInWithKerberos)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }
 }
@@ -179,7 +192,7 @@ pub fn configure(config: &mut Config) {
     config.registration = Registration::Token;
     config.tokens.password_login = App::Wiki.to_string();
     config.upstreams = vec![providers::settings(providers::PROVIDER)];
-    config.directory = Some(providers::settings(providers::DIRECTORY));
+    config.directory = Some(kerberos::directory_settings());
 }
 
 /// Waits until all nodes agree, and runs one errand with the ledger of the run.

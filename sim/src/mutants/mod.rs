@@ -13,8 +13,12 @@ macro_rules! plan {
 }
 
 mod api_tokens;
+mod app_passwords;
 mod catalogue;
+mod forward_auth;
 mod invitations;
+mod kerberos;
+mod mcp;
 mod member;
 mod names;
 mod policies;

@@ -4,7 +4,8 @@ use super::params::Params;
 use super::progress::{self, Progress};
 use super::pushed::RawParams;
 use super::redirect::Redirect;
-use crate::ask::{Context, Stop};
+use super::unverified::document_url;
+use crate::ask::{Context, Outcome, Question, Stop};
 
 /// What a request demands of the sign-in itself.
 #[derive(Clone, Debug, Default)]
@@ -23,16 +24,44 @@ impl Reauthentication {
     /// Something has to be found out first, or the request is broken.
     pub fn read(on: &Context<'_>, query: &str) -> Result<Reauthentication, Stop<()>> {
         let (query, mark) = progress::split(query);
+        if super::site::is_request(query) {
+            return Ok(Reauthentication::default());
+        }
         let is_under_way = mark.is_some_and(|mark| Progress::open(on, query, mark).is_some());
         let sent = RawParams::read(on, query, is_under_way).map_err(|stop| stop.map(drop))?;
         if sent.form.get("client_id").is_none() {
             let prompt = if query.is_empty() { Vec::new() } else { vec!["login"] };
             return Ok(Reauthentication { prompt, max_age_s: None });
         }
-        let redirect = Redirect::read(on, &sent.form).map_err(|stop| stop.map(drop))?;
-        let params = Params::read(on, &sent, &redirect).map_err(drop)?;
+        // A client's metadata document is not fetched before the sign-in.
+        let max_age_s = if document_url(on, &sent.form).is_some() {
+            sent.form.get("max_age").and_then(|seconds| seconds.parse().ok())
+        } else {
+            let redirect = Redirect::read(on, &sent.form).map_err(|stop| stop.map(drop))?;
+            Params::read(on, &sent, &redirect).map_err(drop)?.max_age_s
+        };
         let prompts: Vec<&str> = sent.form.get("prompt").unwrap_or_default().split(' ').collect();
         let prompt = ["login", "select_account"].into_iter().filter(|prompt| prompts.contains(prompt)).collect();
-        Ok(Reauthentication { prompt, max_age_s: params.max_age_s })
+        Ok(Reauthentication { prompt, max_age_s })
+    }
+}
+
+/// Asks whether an app's authorization request has `prompt=login`, `prompt=select_account` or `max_age`. The answer is
+/// also true for a query that is not a valid request.
+pub struct NeedsFreshSignIn {
+    /// The query of the request.
+    pub query: String,
+}
+
+impl Question for NeedsFreshSignIn {
+    type Answer = bool;
+
+    const NAME: &'static str = "needs_fresh_sign_in";
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
+        match Reauthentication::read(on, &self.query) {
+            Ok(demand) => Outcome::answer(!demand.prompt.is_empty() || demand.max_age_s.is_some()),
+            Err(stop) => stop.outcome(|()| true),
+        }
     }
 }

@@ -135,6 +135,7 @@ texts! {
         for_app(app), for_us, confirm, user_name, password, show_password, hide_password, back_to_app(app), wrong,
         too_many, too_late, no_directory, done, done_lead(link), forgot, ask(helper), stay, stay_for(count)
     }
+    kerberos: Kerberos { button, no_ticket, too_large, rejected, no_user, no_directory, too_many, must_enroll }
     forgot: Forgot {
         title, lead, who, send, back, nobody, too_many, sent, sent_lead(typed), nothing, nothing_lead, ask(helper)
     }
@@ -151,7 +152,8 @@ texts! {
         wrong_code, wrong_recovery_code, only_codes
     }
     consent: Consent {
-        title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks
+        title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks,
+        mcp_server(server), unverified, published_by(host), local_redirect
     }
     scopes: Scopes {
         openid, openid_detail, profile, profile_detail, email, phone, address, groups,
@@ -182,7 +184,7 @@ texts! {
     problem: Problem {
         not_now, not_now_lead, broken_link, broken_link_lead, broken_link_of_app(app), for_makers,
         for_operators, no_page, no_page_lead(link), foreign_form, foreign_form_lead, elsewhere, elsewhere_lead(link, place), failed, failed_lead(link),
-        error, received, other_user, other_user_lead(user)
+        error, received, other_user, other_user_lead(user), site_expired, site_expired_lead(link, app)
     }
     account: Account {
         title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console,
@@ -370,7 +372,9 @@ texts! {
         ca_help, groups, groups_help, trust_email, trust_email_help, plain, plain_help, timeout_ms, timeout_ms_help,
         connections, connections_help, filter, filter_help, login, login_help, id, id_help, claims, claims_help,
         groups_attribute, groups_attribute_help, groups_base, groups_base_help, recheck_interval_s,
-        recheck_interval_s_help, test_user, test_user_help, remove, remove_effect
+        recheck_interval_s_help, kerberos_realm, kerberos_realm_help, kerberos_attribute, kerberos_attribute_help,
+        kerberos_manual, kerberos_manual_help, hbac_group, hbac_group_help, hbac_service, hbac_service_help,
+        test_user, test_user_help, remove, remove_effect
     }
     settings_provider: SettingsProvider {
         lead, form_lead, none, provider, source, in_file, in_cluster, needs_attention, add, edit(name), other,
@@ -412,7 +416,7 @@ texts! {
         left(person, group), let_in(person, app), kept_out(person, app), app_allowed(person, app),
         access_removed(person, app), app_added(app), app_changed(app), app_changed_in(app, fields), rule_changed(app),
         for_all(app), only_for(app, groups), out_of_use(app), back_for_all(app), back_for(app, groups),
-        needs_second_step(app), needs_no_second_step(app), app_deleted(app), new_secret(app), app_opened(app),
+        needs_second_step(app), needs_no_second_step(app), app_deleted(app), new_secret(app), app_opened(app), app_entered(who, app),
         token_issued(app), token_for(app, person), token_judged(app), token_revoked(app), device_asked(app),
         device_answered(app), apps_told, group_added(group), group_changed(group), group_deleted(group),
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
@@ -441,6 +445,15 @@ texts! {
         created(name), shown_once, usage, revoke, revoke_question(name), revoke_lead, revoked_now, transfer,
         transfer_title(name), transfer_lead(user), new_owner, new_owner_help, owner_warning(names, link)
     }
+    app_passwords: AppPasswords {
+        title, lead, name, usage(app, username), valid_since(created), valid_until(created, expires), expired,
+        suspended, revoke(name), revoke_all, revoked, not_found, ends_with_sessions, add, choose_app, device,
+        device_help, expiry, never, in_days(days), create, created(app), shown_once, password, typing, copy, done
+    }
+    app_password_events: AppPasswordEvents {
+        created(person), created_named(person, name, app), not_created(person), revoked_named(person, name, app),
+        removed(person), revoked_at(person, app), all_revoked(person), not_revoked(person)
+    }
     api_token_events: ApiTokenEvents {
         actor(name), created(name), not_created(name), saved(name), not_changed(name), revoked(name), all_revoked,
         transferred(name, person), rejected(name), unknown_rejected
@@ -450,7 +463,13 @@ texts! {
     }
     app_kinds: AppKinds {
         web, web_help, public, public_help, service, service_help, device, device_help, by_secret, by_nothing,
-        by_key, by_certificate
+        by_key, by_certificate, forward_auth, forward_auth_help, ldap, ldap_help, saml, saml_help, mcp, mcp_help
+    }
+    app_fields: AppFields {
+        origins, origins_help, home, home_help, metadata, metadata_help, metadata_file, metadata_file_help, entity_id,
+        entity_id_help, acs_urls, acs_urls_help, resource, resource_help, scopes, scopes_help, groups, groups_help,
+        lifetime_help, upstream, upstream_help, public_paths, public_paths_help, name_id, name_id_help, attributes,
+        attributes_help, clients, clients_help, blocked, blocked_help
     }
     app_list: AppList {
         lead, connect, find, kind, all_kinds, show, app, proof, created, count(count), none, none_lead,
@@ -459,14 +478,14 @@ texts! {
     new_app: NewApp {
         title, lead, find, no_recipe(typed), other, other_lead, other_go, connect(app), name, name_help, address,
         address_help(app), addresses, addresses_help, group_of(role), group_help(about), who_help, who_help_roles, what, way_back,
-        way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id)
+        way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id), protocols
     }
     recipe_test: RecipeTest {
         legend, tested(version, date), untested, tested_lead(app, version, date), untested_lead(app, link)
     }
     app_settings: AppSettings {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
-        or_as_compose, or_as_flags, or_as_file,
+        or_as_compose, or_as_flags, or_as_file, or_as_format(format), formats, proxy_lead,
         notes, role(group, about), needs(claim), needs_verified_email, private_authority(link), loopback(issuer, link), own_recipe(command), rule_kept, try_it, try_lead,
         open(app), did_it_work, not_you(app, link)
     }
@@ -485,7 +504,7 @@ texts! {
     one_app: OneApp {
         settings, new_secret, not_saved, ways_back, ways_back_help, after_sign_out, after_sign_out_help,
         sign_out_call, sign_out_call_help, scopes, scopes_help, life, life_help(minutes), minutes, wrong_minutes,
-        token_claims, token_claims_help,
+        token_claims, token_claims_help, certificate,
         about, id, issuer, end, end_lead, delete, gone, gone_lead(link), out_of_use, put_out, is_out, is_back,
         back_for(groups), back_for_all, people, people_lead(link), nobody, keeps_nothing, counting(link), end_for(name),
         ended
@@ -494,7 +513,8 @@ texts! {
         label, help, upload, remove, trademarks
     }
     app_secret: AppSecret {
-        question(app), once, former, go, cancel, none(app), none_public(link), none_key(link), none_certificate(link)
+        question(app), once, former, go, cancel, none(app), none_public(link), none_key(link), none_certificate(link),
+        none_protocol(link)
     }
     app_access: AppAccess {
         title(app), who, everybody, in_groups, nobody, groups, groups_help, which, second_factor, second_factor_help,

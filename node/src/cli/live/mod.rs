@@ -2,6 +2,7 @@
 //! nodes hold a change.
 
 mod api_tokens;
+mod app_passwords;
 mod apps;
 mod audit;
 mod changed;
@@ -19,6 +20,7 @@ mod mail;
 pub(super) mod members;
 mod names;
 mod plain;
+mod protocol_apps;
 mod reach;
 mod recipes;
 mod recovery;

@@ -38,6 +38,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Group>,
     same::<Origin>,
     same::<Consent>,
+    same::<McpServerMark>,
     same::<ExchangeRule>,
     same::<SubjectSalt>,
     same::<UpstreamIdentity>,
@@ -57,7 +58,9 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Enrolments>,
     same::<Alias>,
     same::<AliasOwner>,
+    same::<AppOrigin>,
     same::<EmailChange>,
+    same::<AppPassword>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -122,6 +125,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&Group { description: Some("All".into()), ..Group::default() }),
         of(&Origin {}),
         of(&consent()),
+        of(&McpServerMark {}),
         of(&ExchangeRule::sample(1)),
         of(&SubjectSalt { salt: [6; 32] }),
         of(&UpstreamIdentity {
@@ -166,6 +170,7 @@ pub fn members() -> Vec<Vec<u8>> {
         .into_iter()
         .chain(policies())
         .chain(names())
+        .chain([app_password()])
         .zip(0_u8..)
         .map(|(value, kind)| [&[kind], &value[..]].concat())
         .collect()
@@ -181,14 +186,28 @@ fn policies() -> [Vec<u8>; 3] {
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
-/// The values of the collections for renames and email changes, in the order of [`MEMBERS`].
-fn names() -> [Vec<u8>; 3] {
+/// The values of the collections for renames, origins and email changes, in the order of [`MEMBERS`].
+fn names() -> [Vec<u8>; 4] {
     let (sub, at) = (Sub([8; 16]), Wall(7));
     let alias = Alias { name: "anna".into(), sub: Some(sub), number: 1, renamed: at };
     let address = "anna@example.org".into();
     let change = EmailChange { sub, address, former: None, id: [4; 16], expires: at, known: String::new() };
-    [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&change)]
+    [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&AppOrigin {}), Value::of(&change)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
+}
+
+fn app_password() -> Vec<u8> {
+    let password = AppPassword {
+        name: "phone".into(),
+        hash: [9; 32],
+        sub: Sub([8; 16]),
+        client: "mail".into(),
+        created: Wall(7),
+        expires: Some(Wall(8)),
+        is_mfa: true,
+        marks: RevocationMarks::default(),
+    };
+    Value::of(&password).expect("it is within its bounds").raw().to_vec()
 }
 
 fn consent() -> Consent {
@@ -199,6 +218,7 @@ fn consent() -> Consent {
         addresses: ["https://shop.example/back".to_owned()].into(),
         known: String::new(),
         given: Wall(7),
+        client_name: None,
         sub: Some(Sub([8; 16])),
     }
 }

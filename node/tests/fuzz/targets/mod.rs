@@ -4,7 +4,10 @@
 //! A target panics when an invariant fails. Its seeds are valid examples, from which callers start.
 #![allow(dead_code, reason = "each caller uses a part")]
 
+mod forward_auth;
+mod kerberos;
 mod keys;
+mod mcp;
 mod members;
 mod peers;
 mod provider;
@@ -44,8 +47,13 @@ pub const TARGETS: &[Target] = &[
     Target { name: "passkey", check: requests::passkey, seeds: requests::passkeys },
     Target { name: "certificate", check: requests::certificate, seeds: requests::certificates },
     Target { name: "registration", check: requests::registration, seeds: requests::registrations },
+    Target { name: "mcp_client", check: mcp::client, seeds: mcp::clients },
     Target { name: "operator_proof", check: requests::operator_proof, seeds: requests::operator_proofs },
     Target { name: "proxy_header", check: requests::proxy_header, seeds: requests::proxy_headers },
+    Target { name: "forward_auth", check: forward_auth::request, seeds: forward_auth::requests },
+    Target { name: "origin", check: forward_auth::origin, seeds: forward_auth::origins },
+    Target { name: "negotiate", check: kerberos::token, seeds: kerberos::tokens },
+    Target { name: "keytab", check: kerberos::keytab, seeds: kerberos::keytabs },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
     Target { name: "access_token", check: signed::access_token, seeds: signed::access_tokens },
     Target { name: "client_assertion", check: signed::client_assertion, seeds: signed::client_assertions },

@@ -7,13 +7,16 @@
 mod account;
 mod admin;
 mod api_tokens;
+mod app_passwords;
 mod browser;
 mod console;
 mod dispatch;
 mod enrolment;
 mod flows;
+mod forward_auth;
 mod guessing;
 mod invitations;
+mod kerberos;
 mod mail;
 mod names;
 mod oauth;

@@ -97,7 +97,7 @@ impl App {
     /// Ends a session on behalf of its user, and notifies its apps.
     pub(super) async fn end_session(self: &Arc<App>, session: Session) -> Result<(), ApiError> {
         let question = EndSession { sid: session.sid, expires: Some(session.expires) };
-        self.ask(Actor::User(session.user), question, None).await?.0?;
+        self.ask(Actor::User(session.user), question, self.sign_out_concern()).await?.0?;
         self.tell_apps(session.sid);
         Ok(())
     }
@@ -125,7 +125,7 @@ fn render(view: &View, session: &Session) -> CurrentSession {
 fn without_cookie(app: &App, mut response: Response) -> Response {
     response.headers_mut().insert(SET_COOKIE, session_cookie(app, "", Some(0)));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
+    super::kerberos::mark_signed_out(app, response)
 }
 
 /// The header that sets the session cookie, or deletes it. The cookie is `Lax`, because it has to come along when an app at another site sends people

@@ -217,7 +217,7 @@ impl Visitor<'_> {
         {
             let how =
                 "a policy requires two-factor authentication for this user: sign in with a browser to set it up";
-            return Err(ApiError::new(403, "enrolment_required", how));
+            return Err(ApiError::new(403, "enrollment_required", how));
         }
         Ok(step)
     }
@@ -392,6 +392,7 @@ impl App {
     fn way_of(&self, session: &Session) -> SignInMethod {
         match session.amr.first().map(String::as_str) {
             Some(amr::UPSTREAM) => SignInMethod::Provider,
+            Some(amr::KERBEROS) => SignInMethod::Kerberos,
             Some(amr::HARDWARE_KEY | amr::SOFTWARE_KEY) => SignInMethod::Passkey,
             _ => self.way_of_password(&session.user),
         }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use symbolon_api::access::AccessVerdict;
 use symbolon_api::audit::AuditLog;
 use symbolon_api::auth::{Credentials, CurrentSession};
-use symbolon_api::clients::{ClientSecret, CreatedClient};
+use symbolon_api::clients::{AppConnection, ClientSecret, CreatedClient};
 use symbolon_api::directory::{RecheckBody, RecheckResult};
 use symbolon_api::invitations::{CreatedInvitation, InvitationBody, InvitationResponse};
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
@@ -34,6 +34,7 @@ pub(super) fn operations() -> Vec<Operation> {
         .flatten()
         .chain(super::settings::operations())
         .chain(super::api_tokens::operations())
+        .chain(super::app_passwords::operations())
         .chain(invitations())
         .collect()
 }
@@ -163,6 +164,13 @@ fn clients() -> Vec<Operation> {
     operations.extend(logo());
     let denied = "/api/admin/clients/{id}/denied/{user}";
     operations.extend([
+        get(
+            "/api/admin/clients/{id}/connection",
+            "Returns the details of the cluster that an app's settings contain.",
+        )
+        .by(Admin)
+        .fails(&[404])
+        .gives(200, response::<AppConnection>()),
         get("/api/admin/clients/{id}/access/{user}", "Returns whether a user may access an app, and why.")
             .by(Admin)
             .fails(&[404])
@@ -224,7 +232,7 @@ fn users() -> Vec<Operation> {
              the link is used.",
         )),
         post(
-            "/api/admin/users/{name}/enrolment-link",
+            "/api/admin/users/{name}/enrollment-link",
             "Creates a single-use link, valid for one day, that lets a user set up the second factor that a policy \
              requires. The user still has to sign in.",
         )
