@@ -176,7 +176,8 @@ async fn entries_have_the_selected_attributes_and_cannot_be_changed() {
     assert_eq!(read(ldap, EVA, &[]).await, eva);
     assert_eq!(read(ldap, EVA, &["*", "userPassword"]).await, eva);
     assert_eq!(read(ldap, EVA, &["1.1"]).await, json!({}));
-    let operational = json!({ "entryUUID": [sub], "entryDN": [EVA], "hasSubordinates": ["FALSE"], "memberOf": [STAFF] });
+    let operational =
+        json!({ "entryUUID": [sub], "entryDN": [EVA], "hasSubordinates": ["FALSE"], "memberOf": [STAFF] });
     assert_eq!(read(ldap, EVA, &["+"]).await, operational);
     let members = json!({ "member": [BOB, EVA], "uniqueMember": [BOB, EVA] });
     assert_eq!(read(ldap, STAFF, &["MEMBER", "uniqueMember"]).await, members);
@@ -202,7 +203,10 @@ async fn binds_require_tls_access_and_the_dn_of_the_entry() {
     let plain = &mut server.open(&url, LdapConnSettings::new()).await.expect("a connection");
     assert_eq!(bind(plain, SERVICE, &server.secret).await, 13);
     assert_eq!(bind(plain, "", "").await, 0);
-    assert_eq!(read(plain, "", &["supportedLDAPVersion", "namingContexts"]).await, json!({ "supportedLDAPVersion": ["3"] }));
+    assert_eq!(
+        read(plain, "", &["supportedLDAPVersion", "namingContexts"]).await,
+        json!({ "supportedLDAPVersion": ["3"] })
+    );
     assert_eq!(find(plain, BASE, Scope::Subtree, ANY).await.0, 50);
 
     let settings = server.trusting(&rustls::version::TLS13).set_starttls(true);
