@@ -149,6 +149,14 @@ pub const KERBEROS_REPLAY_TTL: Duration = Duration::from_secs(3600);
 pub const MAX_HBAC_RULES: usize = 1024;
 /// The most pages that are read of each list in the GitHub API. A page has 100 entries.
 pub const MAX_GITHUB_PAGES: usize = 10;
+/// The largest LDAP request, in bytes. A larger one ends its connection.
+pub const MAX_LDAP_MESSAGE_BYTES: usize = 64 << 10;
+/// The longest DN in an LDAP request, in bytes.
+pub const MAX_LDAP_DN_BYTES: usize = 1024;
+/// The most levels of an LDAP filter.
+pub const MAX_LDAP_FILTER_DEPTH: usize = 32;
+/// The most operators, comparisons and substrings in an LDAP filter.
+pub const MAX_LDAP_FILTER_TERMS: usize = 1024;
 /// The most lookups of locally missing data that may wait for peers at one time.
 pub const MAX_PULLS: usize = 256;
 /// The number of peers that are asked at once for data that this node lacks.
@@ -171,6 +179,8 @@ pub struct Config {
     pub address: String,
     /// Where peers open the replica link: host and port; empty if this node has none.
     pub link_address: String,
+    /// The URL at which apps reach this node's LDAP server; empty if it has none.
+    pub ldap_url: String,
     /// The issuer identifier (RFC 8414): the same on every node of the cluster.
     pub issuer: String,
     /// The nodes whose frames are accepted, by their ids, their names, or the hosts of their addresses; empty admits every pinned peer.

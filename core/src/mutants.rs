@@ -21,6 +21,14 @@ pub enum Mutant {
     TombstonesKept,
     DigestKeepsTheDead,
     DigestOfKeysAlone,
+    // LDAP.
+    LdapBindingUnchecked,
+    LdapBindSkipsRule,
+    LdapBindSkipsSecondFactor,
+    LdapFailedBindKeepsIdentity,
+    LdapGuessesUnlimited,
+    LdapListsAllUsers,
+    LdapUserReadsAll,
     // The roster.
     FormerWrappingKept,
     MembersExpel,

@@ -31,6 +31,7 @@ mod forward_auth;
 mod gossip_rounds;
 mod invitations;
 mod keys_signing;
+mod ldap;
 mod link_handshake;
 mod login_app_passwords;
 mod login_browser;

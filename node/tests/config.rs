@@ -267,6 +267,8 @@ fn a_running_node_takes_up_some_options_and_names_all_others() {
             {
                 "127.0.0.1:1".to_owned()
             }
+            OptionKind::Text if option.key == "ldap.url" => "ldaps://other.example".to_owned(),
+            OptionKind::Text if option.key.starts_with("ldap.") => "127.0.0.1:1".to_owned(),
             OptionKind::Text if option.key == "acme.http_listen" => "127.0.0.1:1".to_owned(),
             OptionKind::Text if option.key == "acme.contact" => "other@other.example".to_owned(),
             OptionKind::List if option.key == "acme.names" => "other.example".to_owned(),

@@ -40,6 +40,7 @@ const PARTLY_SHOWN: &[&str] = &[
 /// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[
     "node/server/src/http/apps/forward_auth/response.rs",
+    "core/src/apps/ldap/",
     "node/server/src/http/login/browsers.rs",
     "node/server/src/http/peer/gossip.rs",
     "node/server/src/http/peer/join.rs",

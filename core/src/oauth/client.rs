@@ -181,7 +181,7 @@ fn verify_credentials<'a>(on: &Context<'a>, presentation: &'a Presentation) -> R
 }
 
 /// Whether this is the hash of a secret that is valid now.
-pub(super) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8; 32], now: Wall) -> Choice {
+pub(crate) fn secret_matches(registered: Option<&ClientSecret>, presented: &[u8; 32], now: Wall) -> Choice {
     let nothing = ([0; 32], Wall(0));
     let current = registered.map_or(&nothing.0, |secret| &secret.current);
     let former = registered.and_then(|secret| secret.former.as_ref());

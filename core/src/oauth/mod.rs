@@ -49,6 +49,7 @@ pub use authorize::{
 pub use backchannel_logout::NotifyApps;
 pub use browser::{IsKnownBrowser, RememberBrowser};
 pub use certificate::ClientCertificate;
+pub(crate) use client::secret_matches;
 pub use client::{MAX_AUTHORIZATION_BYTES, Presentation};
 pub use device::{
     AnswerDevice, AuthorizeDevice, DeviceAuthorization, DeviceFault, FindDevice, POLL_INTERVAL_S, WaitingDevice,

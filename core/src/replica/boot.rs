@@ -115,6 +115,9 @@ pub(super) fn check(config: &Config) -> Result<(), BootError> {
         );
         return Err(BootError::Config(problem));
     }
+    if config.ldap_url.len() > MAX_ID_BYTES {
+        return Err(BootError::Config(format!("the LDAP URL must be at most {MAX_ID_BYTES} bytes long")));
+    }
     if config.tokens.session_ttl.max(config.tokens.stay_ttl) > CUTOFF_TTL {
         return Err(BootError::Config(
             "the session lifetime must not exceed 30 days, because longer sessions could not be revoked".into(),

@@ -128,6 +128,7 @@ impl Replica {
             incarnation: identity.incarnation,
             address: config.address.as_str().into(),
             link: config.link_address.as_str().into(),
+            ldap_url: config.ldap_url.as_str().into(),
             gossip_key: self.keys.gossip_key(),
             kem_key: Box::new(*self.keys.kem_key()),
             token_keys,
@@ -163,7 +164,9 @@ impl Replica {
         if super::boot::check(&config).is_err() {
             return; // The caller has already reported an invalid configuration.
         }
-        let shown = |config: &Config| [&config.address, &config.link_address, &config.name].map(String::clone);
+        let shown = |config: &Config| {
+            [&config.address, &config.link_address, &config.ldap_url, &config.name].map(String::clone)
+        };
         let moved = shown(&self.journal.head().config) != shown(&config);
         let has_other_key = self.journal.head().config.cluster_key != config.cluster_key;
         let has_other_sections = self.journal.head().config.local_sections != config.local_sections;

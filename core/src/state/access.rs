@@ -212,6 +212,12 @@ impl View {
         }
     }
 
+    /// Whether an app's groups and denials admit a user, whatever factors they have.
+    pub(crate) fn is_assigned(&self, user: &str, sub: Sub, client: &str) -> bool {
+        self.app_denial(sub, client).is_none()
+            && self.obey_rules(client, |group| self.is_member(user, group), || true).is_ok()
+    }
+
     /// Checks that a user exists and is not disabled.
     fn may_use_apps(&self, user: &str) -> Result<Sub, DenialReason> {
         let known = self.user(user).ok_or(DenialReason::Unknown)?;

@@ -95,7 +95,7 @@ impl Namespace {
     }
 
     /// The two parts of an ID in this namespace.
-    pub(super) fn parse(self, id: &str) -> Option<(&str, &str)> {
+    pub(crate) fn parse(self, id: &str) -> Option<(&str, &str)> {
         id.strip_prefix(self.noun())?.strip_prefix(BETWEEN)?.split_once(BETWEEN)
     }
 }

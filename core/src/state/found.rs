@@ -128,7 +128,9 @@ impl View {
     pub fn is_address_of_another(&self, address: &str, user: &str) -> bool {
         let address = form(address);
         let has_it = |other: User<'_>| other.profile.verified_address().is_some_and(|own| form(own) == address);
-        self.aliases.at(&address).iter().any(|other| **other != *user && self.user(other).is_some_and(has_it))
+        let others = self.aliases.at(&address).iter().filter(|other| ***other != *user);
+        let mut others = others.filter(|other| is_called(&self.cells, other, |name| name == address));
+        others.any(|other| self.user(other).is_some_and(has_it))
     }
 
     /// Whether any user has this email address, verified or not.

@@ -33,6 +33,7 @@ mod mcp;
 mod member;
 pub mod name;
 mod node;
+mod peek;
 mod people_index;
 mod policy;
 mod proxy_target;

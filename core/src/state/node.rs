@@ -24,6 +24,8 @@ pub struct NodeRecord {
     pub address: Arc<str>,
     /// Where peers open the replica link: host and port; empty if the node has none.
     pub link: Arc<str>,
+    /// The URL at which apps reach the node's LDAP server; empty if it has none.
+    pub ldap_url: Arc<str>,
     /// The public key that verifies the node's frames, records and marks.
     pub gossip_key: PublicPoint,
     /// The KEM key to which content for this node is encrypted.

@@ -312,7 +312,7 @@ impl Sub {
         self.0[6] >> 4 == 8 && self.0[7] & Sub::FROM_OUTSIDE != 0
     }
 
-    fn derived(context: &str, parts: &[&str]) -> Sub {
+    pub(crate) fn derived(context: &str, parts: &[&str]) -> Sub {
         let text = parts.join("\n");
         let hash = blake3::derive_key(context, text.as_bytes());
         let mut bytes = [0; 16];

@@ -27,7 +27,7 @@ pub enum DataKey {
     User(String),
     /// A passkey, by [`Passkey::finder`].
     Passkey(String),
-    /// Everything that decides whether a person may use an app: their groups and factors, the rule of the app, and denials.
+    /// Everything that decides whether a person may use an app: their groups, factors and app passwords, the app's rule, and denials.
     Use {
         /// The login name.
         user: String,
@@ -134,7 +134,11 @@ impl View {
                     denial.and_then(|id| touched(AppDenial::COLLECTION, &id)),
                     touched(AppRule::COLLECTION, client),
                 ];
-                groups.map(|id| touched(Membership::COLLECTION, id)).chain(rules).flatten().max()
+                let passwords = super::AppPassword::cell_id(user, "");
+                let passwords =
+                    self.ids(super::AppPassword::COLLECTION, &passwords).take_while(|id| id.starts_with(&passwords));
+                let passwords = passwords.map(|id| touched(super::AppPassword::COLLECTION, id));
+                groups.map(|id| touched(Membership::COLLECTION, id)).chain(passwords).chain(rules).flatten().max()
             }
             DataKey::TokenKey(_) | DataKey::WrappingKey(_) | DataKey::Entry(_) => None,
         };

@@ -69,6 +69,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         incarnation,
         address,
         link,
+        ldap_url,
         gossip_key,
         kem_key,
         token_keys,
@@ -92,6 +93,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         !capabilities.is_empty(),
         unconfirmed.is_some(),
         !local_sections.is_empty(),
+        !ldap_url.is_empty(),
     ];
     e.map(9 + optional.into_iter().filter(|is_there| *is_there).count() as u64)?;
     e.u8(0)?.bytes(&node.0)?;
@@ -126,7 +128,8 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     if let Some(mark) = unconfirmed {
         e.u8(14)?.u8(mark_number(*mark))?;
     }
-    write_local_sections(e, local_sections)
+    write_local_sections(e, local_sections)?;
+    if ldap_url.is_empty() { Ok(()) } else { e.u8(78)?.str(ldap_url)?.ok() }
 }
 
 fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> Step {
@@ -189,7 +192,7 @@ fn number(algorithm: JwsAlgorithm) -> u8 {
 
 fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let (mut node, mut version, mut incarnation, mut gossip_key, mut kem_key) = (None, None, None, None, None);
-    let [mut name, mut address, mut link] = [(); 3].map(|()| Arc::<str>::from(""));
+    let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut further, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
     let mut local_sections = Vec::new();
@@ -211,6 +214,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
             14 => unconfirmed = Some(read_mark(d)?),
             60 => local_sections = list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
+            78 => ldap_url = text(d, MAX_ID_BYTES)?.into(),
             _ => return Ok(false),
         }
         Ok(true)
@@ -224,6 +228,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         incarnation: incarnation.ok_or(missing)?,
         address,
         link,
+        ldap_url,
         gossip_key: gossip_key.ok_or(missing)?,
         kem_key: kem_key.ok_or(missing)?,
         token_keys: token_keys.into_iter().flatten().collect(),

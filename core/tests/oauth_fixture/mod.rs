@@ -4,6 +4,7 @@
 
 pub mod flow;
 pub mod foreign;
+pub mod ldap;
 
 use std::sync::Arc;
 

@@ -11,6 +11,7 @@ pub mod date;
 pub mod directory;
 pub mod http;
 pub mod i18n;
+pub mod ldap;
 pub mod mail;
 pub mod net;
 pub mod pki;

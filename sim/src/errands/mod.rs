@@ -168,6 +168,7 @@ tasks! {
     FillInConsole fill_in_console 3 "an administrator submits forms in the console",
     Guess guess 3 "an attacker guesses credentials until rate limited",
     RequestLinkByMail request_link_by_mail 2 "a user gets a password link by email",
+    UseLdap use_ldap 1 "an LDAP app reads users and checks their passwords",
     SaveSettings save_settings 1 "an administrator saves and tests the mail settings",
     SettingsConflict settings_conflict 1 "two nodes change the same settings concurrently",
     RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
@@ -180,7 +181,7 @@ impl Task {
         use Task::*;
         matches!(self, OpenProtectedSite)
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
-            || matches!(self, SignInWithKerberos)
+            || matches!(self, SignInWithKerberos | UseLdap)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }
 }

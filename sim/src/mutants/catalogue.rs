@@ -5,7 +5,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
-use super::{api_tokens, app_passwords, forward_auth, invitations, kerberos, mcp, names, policies, settings};
+use super::{api_tokens, app_passwords, forward_auth, invitations, kerberos, ldap, mcp, names, policies, settings};
 use crate::worlds::quick::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
@@ -18,6 +18,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     mcp::BUGS,
     names::BUGS,
     kerberos::BUGS,
+    ldap::BUGS,
     invitations::BUGS,
 ];
 

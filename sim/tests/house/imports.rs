@@ -37,7 +37,10 @@ const CORE: &[(&str, &[&str])] = &[
     ),
     (
         "apps",
-        &["oauth", "login", "ask", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"],
+        &[
+            "oauth", "login", "ask", "keys", "state", "crdt", "codec", "config", "crypto", "fault", "time", "uri",
+            "mutants",
+        ],
     ),
     ("oauth", &["login", "ask", "keys", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
     ("login", &["ask", "state", "codec", "config", "crypto", "fault", "time", "uri", "mutants"]),
@@ -102,7 +105,7 @@ const UPWARDS: &[(&str, &[&str])] = &[
 const SERVER: Layers = &[
     &["cluster::join", "runtime::node"],
     &["runtime::driver", "http", "storage::store"],
-    &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd", "settings"],
+    &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd", "settings", "ldap"],
     &["setup::branding", "pki::acme", "pki::certificate", "setup::new_node", "cluster::new_pod"],
     &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::own_command", "mail"],
     &["directory", "net::fetch", "cluster::kubernetes", "cluster::peer_http", "recipes", "net::server"],

@@ -9,6 +9,7 @@ pub mod claim;
 mod directory;
 pub mod docs;
 pub mod fields;
+mod ldap;
 mod limits;
 mod link;
 mod mail;
@@ -41,6 +42,7 @@ use crate::net::callers::Callers;
 use crate::net::urls;
 pub use accent::Accent;
 pub use directory::DirectorySettings;
+pub use ldap::LdapSettings;
 pub use link::{LinkSettings, MAX_SECRET_BYTES, SecretError};
 pub use mail::{MailOAuth, MailServer, MailSettings};
 use options::{Given, Opt};
@@ -78,6 +80,7 @@ pub struct Settings {
     pub gossip: core::GossipConfig,
     pub allowed_nodes: BTreeSet<String>,
     pub link: LinkSettings,
+    pub ldap: LdapSettings,
     pub tokens: core::TokenConfig,
     pub users_file: Option<PathBuf>,
     pub admin_group: String,
@@ -204,6 +207,7 @@ impl Settings {
             gossip: core::GossipConfig::default(),
             allowed_nodes: BTreeSet::new(),
             link: LinkSettings::default(),
+            ldap: LdapSettings::default(),
             tokens: core::TokenConfig::default(),
             users_file: None,
             admin_group: String::new(),
@@ -269,12 +273,17 @@ impl Settings {
             found.push(("directory.hbac_group", "must not be the administrator or help desk group".to_owned()));
         }
         found.extend(self.mail.contradictions());
+        found.extend(self.ldap.contradictions(self.plain));
         found
     }
 
-    /// Warnings about options that turn off TLS for the directory or the mail server.
+    /// Warnings about options that turn off TLS for the directory, the mail server or LDAP apps.
     pub fn plaintext_warnings(&self) -> impl Iterator<Item = &'static str> {
-        self.directory.plaintext_warning().into_iter().chain(self.mail.plaintext_warning())
+        self.directory
+            .plaintext_warning()
+            .into_iter()
+            .chain(self.mail.plaintext_warning())
+            .chain(self.ldap.plaintext_warning())
     }
 
     /// The files with the authorities for client certificates, and with their revocation lists.
@@ -315,6 +324,7 @@ impl Settings {
         }
         self.directory.hbac_host = core::host_of(&self.issuer);
         self.link.announce(&self.address);
+        self.ldap.announce(&self.address);
         self.acme.complete(base, &self.issuer, self.listen);
         if let Some(listen) = self.mtls_listen.filter(|_| self.mtls_address.is_empty()) {
             let host = urls::parsed_host(&self.issuer);
@@ -392,6 +402,7 @@ impl Settings {
             name: self.node_name.clone(),
             address: self.address.clone(),
             link_address: self.link.address.clone(),
+            ldap_url: self.ldap.url.clone(),
             issuer: self.issuer.clone(),
             allowed_nodes: self.allowed_nodes.clone(),
             // If the directory names the hosts of nodes, the list is empty until the directory was asked.

@@ -184,6 +184,7 @@ pub fn all() -> impl Iterator<Item = &'static Opt> + Clone {
     OPTIONS
         .iter()
         .chain(super::acme::OPTIONS)
+        .chain(super::ldap::OPTIONS)
         .chain(tokens::OPTIONS)
         .chain(users::OPTIONS)
         .chain(policies::OPTIONS)

@@ -10,10 +10,11 @@ use serde_json::{Value, json};
 
 use super::pattern::Pattern;
 
-const FILES: [&str; 9] = [
+const FILES: [&str; 10] = [
     include_str!("../../texts/messages/admin.toml"),
     include_str!("../../texts/messages/cluster.toml"),
     include_str!("../../texts/messages/http.toml"),
+    include_str!("../../texts/messages/ldap.toml"),
     include_str!("../../texts/messages/login.toml"),
     include_str!("../../texts/messages/mcp.toml"),
     include_str!("../../texts/messages/oauth.toml"),

@@ -33,7 +33,7 @@ use crate::runtime::shutdown::{StopGuard, StopSignal, stopped};
 use crate::runtime::task;
 
 /// The longest time for a TLS handshake.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest time for receiving the head of a request. A connection that is idle for so long is closed.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(75);
 /// The request head and idle timeout for known proxies. They keep connections for later requests, many of them for 600
@@ -48,7 +48,7 @@ const MAX_BUFFER_BYTES: usize = 64 << 10;
 /// File descriptors that client connections cannot use. The database, connections to peers and the runtime need them.
 const SPARE_FILES: usize = 64;
 /// The pause after `accept` failed, which usually means that no file descriptor is free.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// The time that open requests get to finish when the server stops.
 pub const DRAIN: Duration = Duration::from_secs(10);
 

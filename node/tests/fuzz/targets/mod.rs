@@ -7,6 +7,7 @@
 mod forward_auth;
 mod kerberos;
 mod keys;
+mod ldap;
 mod mcp;
 mod members;
 mod peers;
@@ -54,6 +55,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "origin", check: forward_auth::origin, seeds: forward_auth::origins },
     Target { name: "negotiate", check: kerberos::token, seeds: kerberos::tokens },
     Target { name: "keytab", check: kerberos::keytab, seeds: kerberos::keytabs },
+    Target { name: "ldap_request", check: ldap::request, seeds: ldap::requests },
+    Target { name: "ldap_dn", check: ldap::dn, seeds: ldap::dns },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
     Target { name: "access_token", check: signed::access_token, seeds: signed::access_tokens },
     Target { name: "client_assertion", check: signed::client_assertion, seeds: signed::client_assertions },

@@ -17,6 +17,7 @@ mod forward_auth;
 mod guessing;
 mod invitations;
 mod kerberos;
+mod ldap;
 mod mail;
 mod names;
 mod oauth;

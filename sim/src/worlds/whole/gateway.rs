@@ -16,6 +16,7 @@ use symbolon_core::time::Now;
 use tokio::sync::oneshot;
 
 use super::desk;
+use super::ldap::LdapConnection;
 use super::outside::Outside;
 use super::place::Place;
 use super::world::WholeWorld;
@@ -103,6 +104,13 @@ impl Gateway {
         let outcome = format!("{line}: {}, {} bytes", reply.status, reply.body.len());
         self.0.places[node].record.tell(self.0.at_ms.get(), node, outcome.as_bytes());
         Ok(reply)
+    }
+
+    /// Opens a connection to the node's LDAP port.
+    pub fn connect_ldap(&self, node: usize) -> LdapConnection {
+        let (connection, job) = LdapConnection::new(self.0.places[node].name().into());
+        self.0.jobs.borrow_mut().push(Box::pin(job));
+        connection
     }
 
     /// Asks the node's driver directly, for requests that need TLS or another server's HTTP interface.

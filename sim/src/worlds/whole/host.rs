@@ -66,6 +66,7 @@ async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]
         tls: None,
         for_clients: None,
         for_health_checks: None,
+        ldap: if place.has_errands { super::ldap::server().await } else { Default::default() },
         link,
         max_connections: MAX_CONNECTIONS,
         callers: Callers::default(),

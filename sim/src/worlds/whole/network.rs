@@ -38,7 +38,11 @@ pub(super) struct SimListener(TcpListener);
 
 impl SimListener {
     pub(super) async fn bind() -> io::Result<SimListener> {
-        TcpListener::bind(("0.0.0.0", PORT)).await.map(SimListener)
+        SimListener::bind_to(PORT).await
+    }
+
+    pub(super) async fn bind_to(port: u16) -> io::Result<SimListener> {
+        TcpListener::bind(("0.0.0.0", port)).await.map(SimListener)
     }
 
     pub(super) fn address(&self) -> io::Result<SocketAddr> {

@@ -15,9 +15,9 @@ use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::net::callers::network;
 
 /// Wrong passwords and codes for one account in one burst.
-const GUESSES: u64 = 10;
+pub(in crate::http) const GUESSES: u64 = 10;
 /// The time until one more guess is allowed. It is multiplied by the number of nodes, since each counts separately.
-const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
+pub(in crate::http) const GUESS_REFILL_MS: u64 = 5 * 60 * 1000;
 /// Wrong guesses in one burst from one network address for all accounts, if the addresses of callers are known.
 const GUESSES_FROM_ADDRESS: u64 = 50;
 const GUESS_FROM_ADDRESS_REFILL_MS: u64 = 10_000;
@@ -33,6 +33,7 @@ pub(in crate::http) struct Guesses {
     by_browser: Limiter<String>,
     /// How long one of a user's known browsers has to wait, by [`browsers_of`]. It is only shown to administrators.
     browser_waits: Limiter<(String, String)>,
+    key: LimitKey,
 }
 
 impl Guesses {
@@ -42,7 +43,13 @@ impl Guesses {
             by_address: Limiter::new(GUESSES_FROM_ADDRESS, key),
             by_browser: Limiter::new(GUESSES, key),
             browser_waits: Limiter::new(1, key),
+            key,
         }
+    }
+
+    /// The key of the limiters, for protocols that count their failures separately.
+    pub(in crate::http) fn key(&self) -> LimitKey {
+        self.key
     }
 }
 

@@ -1,10 +1,11 @@
-//! TLS 1.3 with aws-lc. The hybrid key exchange X25519MLKEM768 comes first. Only third-party servers may use TLS 1.2:
-//! providers, apps, directories.
+//! TLS 1.3 with aws-lc. The hybrid key exchange X25519MLKEM768 comes first. Only third-party servers may use TLS 1.2
+//! (providers, apps, directories), and LDAP clients if the operator allows it.
 
 mod acme_state;
 mod challenges;
 mod flaws;
 mod hints;
+mod ldap;
 mod mismatch;
 mod pinning;
 
@@ -32,6 +33,7 @@ pub use self::challenges::{Announced, CHALLENGE_LIFETIME, Challenge, Challenges}
 pub(crate) use self::flaws::bare_host;
 pub use self::flaws::{CertificateFlaw, ENDS_SOON, ExpectedCertificate, JudgedCertificate};
 use self::hints::Hinting;
+pub(crate) use self::ldap::for_ldap;
 use self::pinning::PinningVerifier;
 pub(crate) use self::pinning::explain_handshake;
 use crate::config::Settings;

@@ -30,6 +30,7 @@ use crate::crypto::identity::{self, IdentityError};
 use crate::crypto::provider as crypto;
 use crate::directory::{self, DirectoryError, Ldap};
 use crate::http::{Front, Responder};
+use crate::ldap::LdapServer;
 use crate::mail::{self, MailError, Smtp};
 use crate::net::callers::Callers;
 use crate::net::dial::TcpDial;
@@ -155,6 +156,8 @@ pub struct Setup {
     pub for_clients: Option<(TcpListener, Arc<ServerTls>)>,
     /// The port for health checks (`health.listen`), if there is one.
     pub for_health_checks: Option<Arc<TcpListener>>,
+    /// The LDAP server, which may have no ports.
+    pub ldap: LdapServer,
     /// The node's end of the replica link; without one, all frames go over HTTP.
     pub link: Option<Port>,
     /// Callers at one time.
@@ -243,6 +246,7 @@ impl Node {
             tls,
             for_clients,
             for_health_checks: listeners.health,
+            ldap: LdapServer::open(settings).await?,
             link: Some(link),
             max_connections,
             callers: settings.callers.clone(),
@@ -294,7 +298,7 @@ impl Node {
     /// The store cannot be opened, or the replica refuses the stored data.
     pub async fn start_on(listener: impl Listen, setup: Setup, mut ports: Ports) -> Result<Node, NodeError> {
         let Setup { address, keys, config, tls, for_clients, for_health_checks, link, max_connections, .. } = setup;
-        let Setup { callers, scrub_interval, branding, office, issuer_place, settings, .. } = setup;
+        let Setup { callers, scrub_interval, branding, office, issuer_place, settings, ldap, .. } = setup;
         let callers = Arc::new(callers);
         let meters = Arc::new(Meters::default());
         let signer = keys.shared_signer();
@@ -329,19 +333,14 @@ impl Node {
             callers: callers.clone(),
         });
         let tls_for_clients = for_clients.as_ref().and_then(|server| server.tls.clone());
-        let for_health_checks = for_health_checks.map(|listener| Server {
-            listener,
-            tls: None,
-            responder: Arc::new(responder.for_health_checks()),
-            max_connections: HEALTH_CONNECTIONS,
-            callers: Arc::default(),
-        });
+        let for_health_checks = for_health_checks.map(|listener| health_server(listener, &responder));
+        let ldap = ldap.run(responder.ldap_backend(), stop.subscribe());
         let further = for_clients.into_iter().chain(for_health_checks).collect();
         let server =
             Server { listener, tls: tls.clone(), responder: Arc::new(responder.clone()), max_connections, callers };
         let linking = keep_links(link, &handle, &meters, stop.subscribe());
         let supervisor = Supervisor { ports, keys, shared, scrub_interval, meters, stop: stop.clone() };
-        let services = Services { server: Box::pin(server.run(stop.subscribe())), further, linking, responder };
+        let services = Services { server: Box::pin(server.run(stop.subscribe())), further, ldap, linking, responder };
         let running = supervisor.spawn(incarnation, inputs, services);
         let recording = None;
         Ok(Node {
@@ -380,6 +379,11 @@ impl Node {
     }
 }
 
+fn health_server(listener: Arc<TcpListener>, responder: &Responder) -> Server<Arc<TcpListener>> {
+    let responder = Arc::new(responder.for_health_checks());
+    Server { listener, tls: None, responder, max_connections: HEALTH_CONNECTIONS, callers: Arc::default() }
+}
+
 /// The configuration of the replica. A member that has lost both its database and the copy of its peers is refused.
 fn replica_config(
     settings: &Settings,
@@ -405,6 +409,7 @@ fn connections(settings: &Settings, ports: usize) -> usize {
     let spare_files =
         settings.link.listen.map_or(0, |_| MAX_HANDSHAKES) + settings.health_listen.map_or(0, |_| HEALTH_CONNECTIONS);
     let spare_files = spare_files + settings.acme.http_listen.map_or(0, |_| crate::pki::acme::HTTP01_CONNECTIONS);
+    let spare_files = spare_files + settings.ldap.ports() * settings.ldap.connections;
     affordable(settings.connections * ports, spare_files) / ports
 }
 
@@ -494,6 +499,8 @@ struct Services {
     server: Pending<()>,
     /// The servers for clients with certificates and for health checks.
     further: Vec<Server<Arc<TcpListener>>>,
+    /// Serves LDAP until the node stops.
+    ldap: Pending<()>,
     /// Keeps the replica links open until the node stops.
     linking: Pending<()>,
     responder: Responder,
@@ -537,14 +544,14 @@ impl Supervisor {
         inputs: mpsc::Receiver<Input>,
         services: Services,
     ) -> Result<(), NodeError> {
-        let Services { server, further, linking, responder } = services;
+        let Services { server, further, ldap, linking, responder } = services;
         let meters = self.meters.clone();
         let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
         let (driver_stop, driver_stopped) = watch::channel(false);
         let notifying = responder.keep_notifying_apps();
         let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
-        let serving = async { drop(tokio::join!(server, further.join_all(), linking)) };
+        let serving = async { drop(tokio::join!(server, further.join_all(), ldap, linking)) };
         let shared = self.shared.clone();
         let upkeep = async {
             loop {

@@ -29,6 +29,7 @@ impl Teller<'_> {
                 [done.app_opened(app), not.turned_away(self.person(deed, ""), app)]
             }
             "forward_auth" => [done.app_entered(self.person(deed, ""), app), not.app_opened(app)],
+            "ldap_bind" => [done.ldap_bind(self.person(deed, ""), app), not.ldap_bind(app)],
             "authorize" | "push_request" | "confirm_sign_in" => [done.app_opened(app), not.app_opened(app)],
             "token" | "userinfo" => match deed.details["user"].as_str() {
                 Some(user) => [done.token_for(app, self.person(deed, user)), not.token_issued(app)],
