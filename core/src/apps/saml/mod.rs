@@ -1,22 +1,37 @@
-//! The SAML 2.0 identity provider.
+//! The SAML 2.0 identity provider (Web Browser SSO profile). Each app has its own entity ID and endpoints.
+//!
+//! Nodes store no requests. [`AcceptRequest`] turns a parsed `AuthnRequest` into a query, which the browser carries
+//! through the sign-in pages, and [`SignOn`] answers that query. The query is not signed: signatures on requests are
+//! not verified either, so it can express nothing that a caller could not put into an `AuthnRequest`.
 
-use crate::ask::{Change, Context, Refusal};
-use crate::state::Client;
+mod certificates;
+mod claims;
+mod metadata;
+mod profile;
+mod request;
+mod response;
+mod sign_on;
+mod x509;
+mod xml;
 
-/// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
-pub(super) const FIELDS: &[&str] = &["saml_entity_id", "saml_acs_urls"];
+pub(crate) use certificates::assign_certificate;
+pub use certificates::{
+    CertificateStep, CreateSamlCertificate, DeleteSamlCertificate, MarkCertificateCompromised, SetAppCertificate,
+};
+pub use claims::{NameIdSource, attribute_mapping};
+pub use metadata::{Endpoints, IdentityProvider, ReadIdentityProvider};
+pub(super) use profile::{FIELDS, prepare, removal};
+pub use request::{AcceptRequest, AuthnRequest};
+pub use response::{Status, UnsignedResponse};
+pub use sign_on::{SignOn, SignOnStep};
 
-/// Normalizes and validates a new or edited app. See [`super::prepare`].
-pub(super) fn prepare(
-    _on: &Context<'_>,
-    _id: &str,
-    client: Client,
-    _known: Option<&Client>,
-) -> Result<(Client, Vec<Change>), Refusal> {
-    Ok((client, Vec::new()))
-}
-
-/// The further changes when an app is deleted.
-pub(super) fn removal(_on: &Context<'_>, _id: &str, _client: &Client) -> Vec<Change> {
-    Vec::new()
-}
+/// The XML namespace of protocol messages.
+pub const PROTOCOL_NAMESPACE: &str = "urn:oasis:names:tc:SAML:2.0:protocol";
+/// The XML namespace of assertions.
+pub const ASSERTION_NAMESPACE: &str = "urn:oasis:names:tc:SAML:2.0:assertion";
+/// The XML namespace of metadata.
+pub const METADATA_NAMESPACE: &str = "urn:oasis:names:tc:SAML:2.0:metadata";
+/// The HTTP-POST binding, which all responses use.
+pub const POST_BINDING: &str = "urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST";
+/// The `NameID` format of email addresses.
+pub const EMAIL_FORMAT: &str = "urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress";

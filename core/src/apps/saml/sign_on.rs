@@ -1,0 +1,172 @@
+//! Decides a SAML sign-in: whether the user signs in first, is denied, or returns to the app with a response.
+
+use zeroize::Zeroizing;
+
+use super::claims::{self, NameIdSource, TRANSIENT_FORMAT};
+use super::request::{Rejection, SignOnRequest, invalid, malformed_query, unless_newer};
+use super::response::{ResponseBuilder, Statements, Status, UnsignedResponse, random_id};
+use crate::apps::AppIdentity;
+use crate::ask::{Change, Context, Outcome, Question};
+use crate::login::{OpenSession, Session, SessionFault};
+use crate::mutants::{self, Mutant};
+use crate::oauth::{Authorization, Authorize, Form, Handover};
+use crate::state::{AppLine, Consent, DenialReason, SamlCertificate, list_of, listed_until};
+
+/// Continues the sign-in that [`super::AcceptRequest`] started.
+pub struct SignOn {
+    /// The app's client ID.
+    pub app: String,
+    /// The query, with any progress that the sign-in pages have added.
+    pub query: String,
+    /// The browser's session cookie.
+    pub cookie: Option<Zeroizing<String>>,
+}
+
+/// What the browser does next.
+#[derive(Debug)]
+pub enum SignOnStep {
+    /// It posts a response to the app.
+    Respond(Box<UnsignedResponse>),
+    /// It shows that the user lacks the value by which the app identifies users.
+    NoNameId {
+        /// The app's display name.
+        app: String,
+        /// The user's key.
+        user: String,
+        /// The missing value.
+        source: NameIdSource,
+    },
+    /// It continues as for an OpenID Connect app: to the sign-in page, a denial or an error.
+    Page(Box<Authorization>),
+}
+
+/// One sign-in with a valid request.
+struct Attempt<'a> {
+    responses: ResponseBuilder<'a>,
+    handover: Handover<'a>,
+    source: NameIdSource,
+    name_id_format: &'static str,
+}
+
+impl Question for SignOn {
+    type Answer = SignOnStep;
+
+    const NAME: &'static str = Authorize::NAME;
+
+    fn subject(&self) -> String {
+        self.app.clone()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<SignOnStep> {
+        self.read(on).unwrap_or_else(|stop| stop.outcome(SignOnStep::Page))
+    }
+}
+
+fn page(answer: Authorization) -> SignOnStep {
+    SignOnStep::Page(Box::new(answer))
+}
+
+fn respond(response: UnsignedResponse) -> SignOnStep {
+    SignOnStep::Respond(Box::new(response))
+}
+
+impl SignOn {
+    fn read(&self, on: &Context<'_>) -> Result<Outcome<SignOnStep>, Rejection> {
+        let (view, app) = (on.state, self.app.as_str());
+        if !view.readiness.is_ready() || !view.trusts(on.now) {
+            return Ok(Outcome::answer(page(Authorization::NotNow("this node is not ready"))));
+        }
+        let handover = Handover::new(&self.query);
+        let form = Form::parse(handover.query.as_bytes()).map_err(|_| malformed_query())?;
+        let request = SignOnRequest::read(on, app, &form)?;
+        let certificate = view.app_certificates(app).and_then(|it| view.get::<SamlCertificate>(&it.signing));
+        let certificate = certificate.ok_or_else(|| {
+            let problem = "the app's SAML certificate is missing: activate another one";
+            unless_newer(on, app, invalid(Some(request.client), problem, ""))
+        })?;
+        let responses = ResponseBuilder { on, app, request: &request, certificate };
+        if handover.is_cancelled() {
+            return Ok(Outcome::answer(match request.in_response_to {
+                Some(_) => respond(responses.status(Status::RequestDenied)),
+                // The app did not start this sign-in, so it does not expect an error.
+                None => page(Authorization::Back(Handover::local_address(view, "/ui/my-apps"))),
+            }));
+        }
+        let source = NameIdSource::of(request.client);
+        let Some((source, name_id_format)) = source.zip(source.and_then(|it| it.format_for(request.name_id_format)))
+        else {
+            return Ok(Outcome::answer(respond(responses.status(Status::InvalidNameIdPolicy))));
+        };
+        let attempt = Attempt { responses, handover, source, name_id_format };
+        let Some(cookie) = self.cookie.clone() else { return Ok(Outcome::answer(attempt.sign_in_first())) };
+        Ok(match (OpenSession { cookie }).decide(on) {
+            Outcome::Done { answer: Ok(session), .. } => attempt.with_session(&session),
+            Outcome::Done { answer: Err(SessionFault::Void(_)), .. } => Outcome::answer(attempt.sign_in_first()),
+            Outcome::Done { answer: Err(SessionFault::NotYet), .. } => {
+                Outcome::answer(page(Authorization::NotNow("this node is still starting")))
+            }
+            Outcome::Missing(wanted, _) => Outcome::Missing(wanted, attempt.sign_in_first()),
+            Outcome::Work(work) => Outcome::Work(work),
+        })
+    }
+}
+
+impl Attempt<'_> {
+    /// Shows a page, or returns the status if the request is passive.
+    fn interact(&self, step: SignOnStep, status: Status) -> SignOnStep {
+        if self.responses.request.is_passive { respond(self.responses.status(status)) } else { step }
+    }
+
+    fn sign_in_first(&self) -> SignOnStep {
+        let ResponseBuilder { app, request, .. } = self.responses;
+        self.interact(page(self.handover.sign_in(app, request.client)), Status::NoPassive)
+    }
+
+    fn with_session(&self, session: &Session) -> Outcome<SignOnStep> {
+        let ResponseBuilder { on, app, request, .. } = self.responses;
+        let (view, client, user) = (on.state, request.client, session.user.as_str());
+        let is_forced = request.force_authn && !mutants::on(Mutant::SamlForceAuthnIgnored);
+        if is_forced && !self.handover.proves_sign_in(on, session) {
+            return Outcome::answer(self.sign_in_first());
+        }
+        if let Some(why) = session.may_use(view, app).err().filter(|_| !mutants::on(Mutant::SamlAccessUnchecked)) {
+            let status = if why == DenialReason::NoSecondFactor { Status::NoPassive } else { Status::RequestDenied };
+            let step = self.interact(page(self.handover.denial(app, client, session, why)), status);
+            return Outcome::Missing(view.newer_use(user, app), step);
+        }
+        let Some(identity) = AppIdentity::of(view, client, user) else {
+            return Outcome::answer(self.sign_in_first());
+        };
+        let name_id = match self.name_id_format {
+            TRANSIENT_FORMAT => Some(random_id(on)),
+            _ => self.source.value(&identity),
+        };
+        let Some(name_id) = name_id else {
+            let step = SignOnStep::NoNameId { app: client.name.clone(), user: user.to_owned(), source: self.source };
+            return Outcome::Missing(view.newer_use(user, app), self.interact(step, Status::RequestDenied));
+        };
+        let Some(context_class) = claims::context_class(session, &request.context_classes) else {
+            return Outcome::answer(respond(self.responses.status(Status::NoAuthnContext)));
+        };
+        let attributes = claims::attributes(view, client, user, &identity);
+        let statements =
+            Statements { session, name_id, name_id_format: self.name_id_format, context_class, attributes };
+        Outcome::Done {
+            answer: respond(self.responses.success(&statements)),
+            changes: vec![listing(on, app, session)],
+        }
+    }
+}
+
+/// Adds the app to the user's list of sessions and apps, until the session ends.
+fn listing(on: &Context<'_>, app: &str, session: &Session) -> Change {
+    let line = AppLine { client: app, sid: session.sid, is_device: false, stays_connected: false };
+    let value = line.write(on.now.wall, session.expires, &on.state.cutoffs(&Consent::subjects(&session.user, app)));
+    Change::Enter { entry: list_of(session.sub), value, expiry: listed_until(session.expires), owner: None }
+}
+
+impl std::fmt::Debug for SignOn {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SignOn").field("app", &self.app).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,84 @@
+//! Lets SAML apps use the sign-in pages. Those pages carry the query of an authorization request, and return to the
+//! authorization endpoint. For a SAML app, that endpoint issues nothing and redirects to the identity provider.
+
+use super::progress::{self, Progress};
+use super::{AccessDenied, App, Authorization, Authorize};
+use crate::ask::Context;
+use crate::login::Session;
+use crate::oauth::Form;
+use crate::state::{AppProtocol, Client, DenialReason, View};
+use crate::uri;
+
+/// The query of a SAML sign-in, with the progress that the sign-in pages have added to it.
+pub(crate) struct Handover<'a> {
+    /// The query without its progress.
+    pub query: &'a str,
+    mark: Option<&'a str>,
+}
+
+impl<'a> Handover<'a> {
+    pub fn new(query: &'a str) -> Handover<'a> {
+        let (query, mark) = progress::split(query);
+        Handover { query, mark }
+    }
+
+    /// Whether the user chose to return to the app without signing in to it.
+    pub fn is_cancelled(&self) -> bool {
+        self.mark.and_then(progress::refusal).is_some()
+    }
+
+    /// Whether the user opened this session for this very request.
+    pub fn proves_sign_in(&self, on: &Context<'_>, session: &Session) -> bool {
+        let progress = self.mark.and_then(|mark| Progress::open(on, self.query, mark));
+        progress.is_some_and(|progress| progress.is_sign_in_of(session))
+    }
+
+    /// The answer that leads to the sign-in page.
+    pub fn sign_in(&self, id: &str, client: &Client) -> Authorization {
+        Authorization::SignIn { app: displayed(id, client), request: self.query.to_owned(), hint: None }
+    }
+
+    /// The answer that shows the user why they cannot use the app.
+    pub fn denial(&self, id: &str, client: &Client, session: &Session, why: DenialReason) -> Authorization {
+        Authorization::Barred(Box::new(AccessDenied {
+            app: displayed(id, client),
+            user: session.user.clone(),
+            why,
+            request: self.query.to_owned(),
+            back: progress::barred(self.query),
+        }))
+    }
+
+    /// The address of a page of this server, without the issuer's origin: the session cookie belongs to the host
+    /// that the browser is using.
+    pub fn local_address(view: &View, path: &str) -> String {
+        let issuer = uri::without_scheme(&view.config.issuer);
+        let root = issuer.find('/').map_or("", |start| issuer[start..].trim_end_matches('/'));
+        format!("{root}{path}")
+    }
+}
+
+/// The SAML app that a query names.
+pub(super) fn app_of<'a>(view: &'a View, form: &'a Form) -> Option<(&'a str, &'a Client)> {
+    let id = form.get("client_id")?;
+    Some((id, view.app_using(AppProtocol::Saml, id)?))
+}
+
+impl Authorize {
+    /// The answer if the request names a SAML app.
+    pub(super) fn hand_over_to_saml(&self, view: &View, form: &Form) -> Option<Authorization> {
+        let (id, client) = app_of(view, form)?;
+        let handover = Handover { query: &self.query, mark: self.progress.as_deref() };
+        if self.cookie.is_none() && !handover.is_cancelled() {
+            return Some(handover.sign_in(id, client));
+        }
+        let mark = handover.mark.map(|mark| format!("{}{mark}", progress::MARK)).unwrap_or_default();
+        let path = format!("/saml/{}/continue?{}{mark}", uri::encode(id), self.query);
+        Some(Authorization::Back(Handover::local_address(view, &path)))
+    }
+}
+
+fn displayed(id: &str, client: &Client) -> App {
+    let Client { name, policy_uri, tos_uri, logo_uri, .. } = client.clone();
+    App { id: id.to_owned(), name, policy_uri, tos_uri, logo_uri }
+}

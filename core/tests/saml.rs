@@ -1,0 +1,189 @@
+//! SAML apps in the core: their profiles, and their certificates under concurrent changes and restores.
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use symbolon_core::admin::{AcceptDatabase, CreateGiven, DeleteClient, EditClient, Given, new_client};
+use symbolon_core::apps::saml::CertificateStep::{Activate, Publish, Unpublish};
+use symbolon_core::apps::saml::*;
+use symbolon_core::ask::Refusal;
+use symbolon_core::config::{Config, MAX_SAML_ACS_URLS, MAX_SAML_ATTRIBUTES, MAX_SAML_CERTIFICATES, Without};
+use symbolon_core::replica::Table;
+use symbolon_core::state::{Capability, SAML_EXPIRY_WARNING, SamlCertificate};
+use symbolon_core::testkit;
+
+use crate::common::cluster::Cluster;
+use crate::common::toy_jws::ToyJws;
+
+fn cluster(nodes: usize) -> Cluster {
+    let mut cluster = Cluster::of(nodes);
+    for place in 0..nodes {
+        cluster.kill(place);
+        cluster.nodes[place].crypto.jws = Arc::new(ToyJws::default());
+        cluster.boot(place).expect("an intact disk");
+    }
+    cluster.run_ms(10_000);
+    cluster
+}
+
+fn add(cluster: &mut Cluster, place: usize, id: &str) {
+    let profile = json!({ "client_name": id, "saml_entity_id": "urn:sp", "saml_acs_urls": ["https://sp.example/a"] });
+    let given = Given { id: Some(id.into()), ..Given::default() };
+    cluster.ask(place, CreateGiven(new_client(&profile).expect("a valid profile"), given)).expect("a new app");
+}
+
+fn step(step: CertificateStep, certificate: &str) -> SetAppCertificate {
+    SetAppCertificate { app: "crm".into(), certificate: certificate.into(), step }
+}
+
+/// The certificates of an app. Each of them must be stored.
+fn ids(cluster: &Cluster, place: usize, app: &str) -> Vec<String> {
+    let view = &cluster.nodes[place].view;
+    let ids: Vec<String> = view.app_certificates(app).expect("a SAML app").ids().map(Into::into).collect();
+    assert!(ids.iter().all(|id| view.get::<SamlCertificate>(id).is_some()), "{ids:?}");
+    ids
+}
+
+fn field<T>(answer: Result<T, Refusal>) -> Option<String> {
+    match answer {
+        Err(Refusal::Invalid(invalid)) => Some(invalid.field.to_string()),
+        _ => None,
+    }
+}
+
+#[test]
+fn invalid_profiles_name_their_field() {
+    let mut cluster = cluster(1);
+    add(&mut cluster, 0, "crm");
+    let many = |count: usize, before: &str, after: &str| {
+        json!(Vec::from_iter((0..count).map(|n| format!("{before}{n}{after}"))))
+    };
+    let urls = |count| many(count, "https://sp.example/", "");
+    let cases: [(&str, Value, bool); 14] = [
+        ("saml_entity_id", json!(" urn:sp"), false),
+        ("saml_entity_id", json!("urn:\u{ffff}"), false),
+        ("saml_acs_urls", json!([]), false),
+        ("saml_acs_urls", json!(["javascript:alert(1)"]), false),
+        ("saml_acs_urls", urls(MAX_SAML_ACS_URLS + 1), false),
+        ("saml_acs_indexes", json!(["1", "2"]), false),
+        ("saml_acs_indexes", json!(["65536"]), false),
+        ("saml_acs_urls", urls(MAX_SAML_ACS_URLS), true),
+        ("saml_name_id", json!("name"), false),
+        ("saml_attributes", json!(["mail=address"]), false),
+        ("saml_attributes", json!(["email", "email=sub"]), false),
+        ("saml_attributes", many(MAX_SAML_ATTRIBUTES + 1, "a", "=sub"), false),
+        ("saml_attributes", many(MAX_SAML_ATTRIBUTES, "a", "=sub"), true),
+        ("saml_attributes", json!(["https://example.org/?a=b=claim:role", "claim:team"]), true),
+    ];
+    for (name, value, is_valid) in cases {
+        let answer = cluster.ask(0, EditClient { id: "crm".into(), profile: json!({ name: value }) });
+        assert_eq!((answer.is_ok(), field(answer)), (is_valid, (!is_valid).then(|| name.to_owned())), "{value}");
+    }
+}
+
+#[test]
+fn urls_keep_their_indexes_when_others_are_added_or_removed() {
+    let mut cluster = cluster(1);
+    add(&mut cluster, 0, "crm");
+    let mut edit = |paths: &[&str], indexes: Option<[&str; 2]>| {
+        let urls: Vec<String> = paths.iter().map(|path| format!("https://sp.example/{path}")).collect();
+        let mut profile = json!({ "saml_acs_urls": urls });
+        indexes.into_iter().for_each(|indexes| profile["saml_acs_indexes"] = json!(indexes));
+        cluster.ask(0, EditClient { id: "crm".into(), profile }).expect("a valid edit").saml_acs_indexes
+    };
+    assert_eq!(edit(&["a", "b"], Some(["5", "0"])), ["5", "0"]);
+    assert_eq!(edit(&["b", "a"], None), ["0", "5"]);
+    assert_eq!(edit(&["c", "b", "a"], None), ["1", "0", "5"]);
+    assert_eq!(edit(&["a"], None), ["5"]);
+}
+
+#[test]
+fn rollover_never_deletes_or_unpublishes_a_certificate_in_use() {
+    let mut cluster = cluster(1);
+    add(&mut cluster, 0, "crm");
+    let old = ids(&cluster, 0, "crm").remove(0);
+    let new = cluster.ask(0, CreateSamlCertificate).expect("there is room");
+    for (next, id, expected) in [(Publish, &new, [&*old, &*new]), (Activate, &new, [&*new, &*old])] {
+        cluster.ask(0, step(next, id)).expect("a valid step");
+        assert_eq!(ids(&cluster, 0, "crm"), expected);
+        assert!(cluster.ask(0, step(Unpublish, expected[0])).is_err());
+        assert!(expected.iter().all(|id| cluster.ask(0, DeleteSamlCertificate { id: (*id).into() }).is_err()));
+    }
+    cluster.ask(0, step(Unpublish, &old)).expect("it no longer signs");
+    cluster.ask(0, DeleteSamlCertificate { id: old.clone() }).expect("it is unused");
+    assert!(matches!(cluster.ask(0, step(Activate, &old)), Err(Refusal::NotFound { .. })));
+    let certificate = cluster.nodes[0].view.get::<SamlCertificate>(&new).expect("it is stored");
+    assert!(!certificate.expires_soon(cluster.now(0).wall));
+    assert!(certificate.expires_soon(certificate.expires.before(SAML_EXPIRY_WARNING)));
+    for _ in 1..MAX_SAML_CERTIFICATES {
+        cluster.ask(0, CreateSamlCertificate).expect("there is room");
+    }
+    assert_eq!(field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("certificate"));
+}
+
+#[test]
+fn compromised_certificate_is_given_to_no_further_app() {
+    let mut cluster = cluster(1);
+    add(&mut cluster, 0, "crm");
+    let stolen = ids(&cluster, 0, "crm").remove(0);
+    cluster.ask(0, MarkCertificateCompromised { id: stolen.clone() }).expect("it exists");
+    add(&mut cluster, 0, "wiki");
+    let new = ids(&cluster, 0, "wiki").remove(0);
+    assert_ne!(new, stolen);
+    cluster.ask(0, step(Activate, &new)).expect("a valid step");
+    assert_eq!(ids(&cluster, 0, "crm"), [&*new]);
+    assert!([Publish, Activate].into_iter().all(|next| cluster.ask(0, step(next, &stolen)).is_err()));
+    cluster.ask(0, DeleteClient { id: "crm".into() }).expect("it exists");
+    add(&mut cluster, 0, "crm");
+    assert_eq!(ids(&cluster, 0, "crm"), [new]);
+}
+
+#[test]
+fn concurrent_changes_leave_each_app_with_its_certificate() {
+    let mut cluster = cluster(2);
+    cluster.split(0, 1, true);
+    add(&mut cluster, 0, "crm");
+    add(&mut cluster, 1, "wiki");
+    let new = cluster.ask(0, CreateSamlCertificate).expect("there is room");
+    let before = [ids(&cluster, 0, "crm"), ids(&cluster, 1, "wiki")];
+    cluster.split(0, 1, false);
+    cluster.run_ms(40_000);
+    assert_eq!([ids(&cluster, 1, "crm"), ids(&cluster, 0, "wiki")], before);
+
+    cluster.split(0, 1, true);
+    cluster.ask(0, step(Activate, &new)).expect("a valid step");
+    cluster.run_ms(100);
+    cluster.ask(1, DeleteSamlCertificate { id: new.clone() }).expect("it is unused on this side");
+    cluster.ask(1, EditClient { id: "crm".into(), profile: json!({ "client_name": "CRM" }) }).expect("a valid edit");
+    cluster.split(0, 1, false);
+    cluster.run_ms(40_000);
+    cluster.assert_converged();
+    assert_eq!(ids(&cluster, 1, "crm")[0], new);
+}
+
+#[test]
+fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
+    let mut cluster = cluster(2);
+    add(&mut cluster, 0, "crm");
+    let before = ids(&cluster, 0, "crm");
+    cluster.kill(1);
+    let without =
+        Without { capabilities: [Capability::SAML.0].into(), collections: [56, 57, 58].into(), ..Without::default() };
+    cluster.nodes[1].config = Arc::new(Config { without, ..(*cluster.nodes[1].config).clone() });
+    cluster.boot(1).expect("an intact disk");
+    cluster.run_ms(40_000);
+    assert_eq!(field(cluster.ask(0, CreateSamlCertificate)).as_deref(), Some("nodes"));
+    let key = cluster.nodes[0].view.get::<SamlCertificate>(&before[0]).expect("it is stored").private_key.clone();
+    let mut values = cluster.nodes.iter().flat_map(|node| testkit::rows(&node.disk)).filter_map(|row| row.value);
+    assert!(!values.any(|value| value.windows(key.len()).any(|bytes| bytes == key)));
+    drop(values);
+
+    (0..2).for_each(|place| cluster.kill(place));
+    let meta = testkit::rows(&cluster.nodes[0].disk).find(|row| row.table == Table::Meta).expect("it has booted");
+    let restored = meta.put_back(cluster.now(0).wall).expect("a meta row");
+    testkit::write(&mut cluster.nodes[0].disk, vec![restored]);
+    cluster.boot(0).expect("an intact disk");
+    cluster.run_ms(40_000);
+    cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
+    assert_eq!(ids(&cluster, 0, "crm"), before);
+}
