@@ -1,22 +1,170 @@
 //! The profile and the settings of SAML apps.
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
+use symbolon_core::apps::saml::{Endpoints, NameIdSource, attribute_mapping};
+use symbolon_core::uri;
 
 use super::{Connection, Format, NewApp, ProtocolSetup};
 use crate::recipes::FilledSetting;
+use crate::recipes::quote::Syntax;
+use crate::saml::parse_metadata;
+
+const MELLON: &str = include_str!("../../../templates/saml/mellon.conf");
+const MELLON_KEY: &str = include_str!("../../../templates/saml/mellon-key.txt");
+const PYSAML2: &str = include_str!("../../../templates/saml/pysaml2.txt");
+/// The end of the assertion consumer service URL of `mod_auth_mellon`.
+const MELLON_ACS: &str = "/postResponse";
 
 pub(super) struct Setup;
 
+/// Everything that the settings contain.
+struct Parties<'a> {
+    connection: &'a Connection<'a>,
+    endpoints: Endpoints,
+    entity_id: &'a str,
+    acs_url: &'a str,
+    name_id_format: &'static str,
+    certificate: &'a str,
+}
+
 impl ProtocolSetup for Setup {
-    fn profile(&self, app: NewApp<'_>) -> Result<Map<String, Value>, String> {
-        Ok(app.fields)
+    fn import_metadata(&self, document: &str) -> Result<Map<String, Value>, String> {
+        parse_metadata(document).map_err(|error| error.message().to_owned())
+    }
+
+    fn profile(&self, NewApp { addresses, mut fields, .. }: NewApp<'_>) -> Result<Map<String, Value>, String> {
+        match (addresses.as_slice(), fields.contains_key("saml_acs_urls")) {
+            ([], _) => {}
+            (_, false) => drop(fields.insert("saml_acs_urls".into(), json!(addresses))),
+            ([home], true) if !fields.contains_key("client_uri") => {
+                drop(fields.insert("client_uri".into(), json!(home)))
+            }
+            (_, true) => return Err("list all assertion consumer service URLs in saml_acs_urls".to_owned()),
+        }
+        Ok(fields)
     }
 
     fn formats(&self) -> &'static [Format] {
-        &[Format { name: "generic", title: "Generic" }]
+        &[
+            Format { name: "generic", title: "Generic" },
+            Format { name: "metadata", title: "XML" },
+            Format { name: "mellon", title: "mod_auth_mellon" },
+            Format { name: "pysaml2", title: "pysaml2" },
+            Format { name: "python3-saml", title: "python3-saml" },
+        ]
     }
 
-    fn settings(&self, _connection: &Connection<'_>, _format: &str) -> Result<Vec<FilledSetting>, String> {
-        Ok(Vec::new())
+    fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String> {
+        let (client, missing) = (connection.client, "the app's SAML certificate is missing: activate another one");
+        let parties = Parties {
+            connection,
+            endpoints: Endpoints::new(connection.issuer, connection.id),
+            entity_id: client.saml_entity_id.as_deref().unwrap_or_default(),
+            acs_url: client.saml_acs_urls.first().map_or("", String::as_str),
+            name_id_format: NameIdSource::of(client).map_or("", NameIdSource::format),
+            certificate: connection.facts.get("certificate").ok_or(missing)?,
+        };
+        match format {
+            "metadata" => Ok(vec![parties.metadata("idp-metadata.xml")]),
+            "mellon" => parties.mellon(),
+            "pysaml2" => Ok(parties.pysaml2()),
+            "python3-saml" => Ok(parties.python3_saml()),
+            _ => Ok(parties.generic()),
+        }
+    }
+
+    fn notes(&self, _connection: &Connection<'_>, _format: &str) -> Vec<String> {
+        vec!["Turn off single logout and assertion encryption in the app. Signed requests are optional.".to_owned()]
+    }
+}
+
+fn file(place: &str, syntax: Syntax, text: String) -> FilledSetting {
+    FilledSetting { place: place.to_owned(), syntax, text, fields: Vec::new() }
+}
+
+/// Replaces each `<<name>>` with its value as a quoted string, which both Python and Apache read.
+fn fill(template: &str, values: &[(&str, &str)]) -> String {
+    let mut parts = template.split("<<");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |text, part| {
+        let (name, rest) = part.split_once(">>").unwrap_or_default();
+        let value = values.iter().find(|(known, _)| *known == name).map_or("", |(_, value)| value);
+        format!("{text}{}{rest}", json!(value))
+    })
+}
+
+impl Parties<'_> {
+    fn fact(&self, name: &str) -> Option<&str> {
+        self.connection.facts.get(name).map(String::as_str)
+    }
+
+    fn metadata(&self, place: &str) -> FilledSetting {
+        file(place, Syntax::Text, format!("{}\n", self.fact("metadata").unwrap_or_default()))
+    }
+
+    fn generic(&self) -> Vec<FilledSetting> {
+        let Endpoints { entity_id, sso, login, .. } = &self.endpoints;
+        let attributes: Vec<&str> = attribute_mapping(self.connection.client).iter().map(|(name, _)| *name).collect();
+        let fields = [
+            ("IdP metadata URL", entity_id.as_str()),
+            ("IdP entity ID", entity_id),
+            ("Single sign-on URL", sso),
+            ("IdP-initiated sign-in URL", login),
+            ("NameID format", self.name_id_format),
+            ("SAML attributes", &attributes.join(", ")),
+            ("Certificate fingerprint (SHA-256)", self.fact("fingerprint").unwrap_or_default()),
+        ];
+        let fields = fields.map(|(label, value)| (label.to_owned(), value.to_owned())).into();
+        let mut settings = vec![
+            FilledSetting { fields, ..file("The app's SAML settings", Syntax::Text, String::new()) },
+            file("Signing certificate", Syntax::Text, self.certificate.to_owned()),
+        ];
+        let second = self.fact("published_certificate");
+        settings.extend(second.map(|pem| file("Second certificate", Syntax::Text, pem.to_owned())));
+        settings
+    }
+
+    fn python3_saml(&self) -> Vec<FilledSetting> {
+        let certificates: Vec<&str> =
+            [self.certificate].into_iter().chain(self.fact("published_certificate")).collect();
+        let settings = json!({
+            "strict": true,
+            "sp": {
+                "entityId": self.entity_id,
+                "assertionConsumerService": { "url": self.acs_url },
+                "NameIDFormat": self.name_id_format,
+            },
+            "idp": {
+                "entityId": self.endpoints.entity_id,
+                "singleSignOnService": { "url": self.endpoints.sso },
+                "x509certMulti": { "signing": certificates },
+            },
+            "security": { "wantMessagesSigned": true, "wantAssertionsSigned": true, "wantAttributeStatement": false },
+        });
+        vec![file("settings.json", Syntax::Json, format!("{settings:#}\n"))]
+    }
+
+    fn pysaml2(&self) -> Vec<FilledSetting> {
+        let values = [("entity_id", self.entity_id), ("acs_url", self.acs_url), ("format", self.name_id_format)];
+        vec![file("sp_config.py", Syntax::Python, fill(PYSAML2, &values)), self.metadata("idp-metadata.xml")]
+    }
+
+    fn mellon(&self) -> Result<Vec<FilledSetting>, String> {
+        let address = uri::without_scheme(self.acs_url);
+        let path = address.find('/').and_then(|start| address[start..].strip_suffix(MELLON_ACS));
+        let path = path.filter(|path| !path.is_empty());
+        let path =
+            path.ok_or("mod_auth_mellon requires a URL such as https://app.example.org/mellon/postResponse")?;
+        // The module always requests a transient NameID, so an attribute identifies the user.
+        let mapping = attribute_mapping(self.connection.client);
+        let name_of = |wanted| mapping.iter().find(|(_, source)| *source == wanted).map(|(name, _)| *name);
+        let user = ["username", "sub", "email"].into_iter().find_map(name_of);
+        let user = user.ok_or("mod_auth_mellon requires username, sub or email in saml_attributes")?;
+        let values = [("entity_id", self.entity_id), ("path", path), ("user", user)];
+        Ok(vec![
+            file("Shell", Syntax::Sh, MELLON_KEY.to_owned()),
+            self.metadata("/etc/apache2/mellon/idp-metadata.xml"),
+            file("/etc/apache2/conf-enabled/mellon.conf", Syntax::Text, fill(MELLON, &values)),
+        ])
     }
 }

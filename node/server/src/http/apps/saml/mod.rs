@@ -1,16 +1,88 @@
 //! The HTTP interface for SAML apps.
 
-use symbolon_core::state::{Client, View};
+mod sign_on;
 
-use crate::http::App;
-use crate::http::middleware::routing::Routes;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, State};
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use symbolon_core::apps::saml::{IdentityProvider, ReadIdentityProvider};
+use symbolon_core::ask::{Actor, Refusal, Unavailable};
+use symbolon_core::state::{AppCertificates, Client, SamlCertificate, View};
+use symbolon_core::time::Wall;
+
+use crate::http::middleware::read::Named;
+use crate::http::middleware::routing::{Routes, get};
+use crate::http::{ApiError, App};
 use crate::recipes::Values;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
+        .route("/saml/{id}/metadata", get(metadata))
+        .route("/saml/{id}/certificate", get(certificate))
+        .route("/saml/{id}/sso", get(sign_on::by_redirect).post(sign_on::by_post))
+        .route("/saml/{id}/login", get(sign_on::unsolicited))
+        .route("/saml/{id}/continue", get(sign_on::resume))
 }
 
 /// The values for an app's settings that only a node knows. See [`super::facts`].
-pub(super) fn facts(_app: &App, _view: &View, _id: &str, _client: &Client) -> Values {
-    Values::new()
+pub(super) fn facts(_app: &App, view: &View, id: &str, _client: &Client) -> Values {
+    let Some(IdentityProvider { metadata, certificates, fingerprint }) = IdentityProvider::of(view, id) else {
+        return Values::new();
+    };
+    let certificates = ["certificate", "published_certificate"].into_iter().zip(certificates);
+    let facts = [("metadata", metadata), ("fingerprint", fingerprint)].into_iter().chain(certificates);
+    facts.map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// The alarms about certificates that apps sign with. Alarms are public, so they name no app.
+pub(in crate::http) fn alarms(view: &View, now: Wall) -> Vec<(&'static str, String)> {
+    let alarm = |(_, assigned): (&str, &AppCertificates)| {
+        let Some(certificate) = view.get::<SamlCertificate>(&assigned.signing) else {
+            return Some(("saml_certificate_missing", "a SAML app has no certificate: see `symbolon saml list`"));
+        };
+        if assigned.ids().any(|id| view.is_certificate_compromised(id)) {
+            let detail = "a SAML app uses a compromised certificate: see `symbolon saml list`, and replace it";
+            return Some(("saml_certificate_compromised", detail));
+        }
+        let detail = "a SAML app's certificate has expired or expires soon: see `symbolon saml list`, and replace it";
+        certificate.expires_soon(now).then_some(("saml_certificate_expiring", detail))
+    };
+    let distinct: BTreeMap<_, _> = view.saml_apps().filter_map(alarm).collect();
+    distinct.into_iter().map(|(name, detail)| (name, detail.to_owned())).collect()
+}
+
+async fn provider(app: &App, peer: SocketAddr, id: String) -> Result<IdentityProvider, ApiError> {
+    // A stale node could publish a certificate that has since been replaced.
+    if !app.handle.view().readiness.is_ready() {
+        return Err(Unavailable::Down("this node is not ready".into()).into());
+    }
+    let question = ReadIdentityProvider { app: id.clone() };
+    let (provider, _) = app.ask(Actor::Anonymous(peer.ip().to_string()), question, None).await?;
+    provider.ok_or_else(|| Refusal::not_found("SAML app", id).into())
+}
+
+fn document(content_type: &'static str, body: String) -> Response {
+    let headers = [(CONTENT_TYPE, content_type), (CACHE_CONTROL, "no-cache"), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
+    (headers, body).into_response()
+}
+
+async fn metadata(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    Named(id): Named,
+) -> Result<Response, ApiError> {
+    Ok(document("application/samlmetadata+xml", provider(&app, peer, id).await?.metadata))
+}
+
+async fn certificate(
+    State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    Named(id): Named,
+) -> Result<Response, ApiError> {
+    let signing = provider(&app, peer, id).await?.certificates.into_iter().next();
+    Ok(document("application/x-pem-file", signing.unwrap_or_default()))
 }

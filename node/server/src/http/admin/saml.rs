@@ -1,0 +1,138 @@
+//! SAML certificates: their list, creation and deletion, and the steps of an app's rollover.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use serde_json::{Map, Value};
+use symbolon_api::saml::SamlCertificateInfo;
+use symbolon_core::apps::saml::{
+    CertificateStep, CreateSamlCertificate, DeleteSamlCertificate, MarkCertificateCompromised, SetAppCertificate,
+};
+use symbolon_core::ask::Refusal;
+use symbolon_core::state::{AppCertificates, SamlCertificate, View};
+use symbolon_core::time::Wall;
+
+use super::page::Page;
+use super::{Admin, change, done, not_found, with_receipt};
+use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::middleware::routing::{Routes, delete, get, post, put};
+use crate::http::{ApiError, App};
+use crate::saml::parse_metadata;
+
+const METADATA: &str = "saml_metadata";
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .route("/api/admin/saml-certificates", get(list).post(create))
+        .route("/api/admin/saml-certificates/{id}", delete(remove))
+        .route("/api/admin/saml-certificates/{id}/compromised", put(mark_compromised))
+        .route("/api/admin/clients/{id}/certificates/{certificate}", put(publish).delete(unpublish))
+        .route("/api/admin/clients/{id}/certificates/{certificate}/activate", post(activate))
+}
+
+/// Replaces the `saml_metadata` document in a client's profile with its fields. Fields in the profile take precedence.
+pub(super) fn import_metadata(profile: &mut Map<String, Value>) -> Result<(), Refusal> {
+    let document = match profile.remove(METADATA) {
+        None | Some(Value::Null) => return Ok(()),
+        Some(Value::String(document)) => document,
+        Some(_) => return Err(Refusal::invalid(METADATA, "must be a string")),
+    };
+    let mut imported = parse_metadata(&document).map_err(|error| Refusal::invalid(METADATA, error.message()))?;
+    if profile.contains_key("saml_acs_urls") {
+        imported.remove("saml_acs_indexes");
+    }
+    for (name, value) in imported {
+        profile.entry(name).or_insert(value);
+    }
+    Ok(())
+}
+
+pub(in crate::http) fn describe(
+    view: &View,
+    id: &str,
+    certificate: &SamlCertificate,
+    now: Wall,
+) -> SamlCertificateInfo {
+    let apps = |uses: &dyn Fn(&AppCertificates) -> bool| {
+        view.saml_apps().filter(|(_, assigned)| uses(assigned)).map(|(app, _)| app.to_owned()).collect()
+    };
+    let status = if view.is_certificate_compromised(id) {
+        "compromised"
+    } else if certificate.expires <= now {
+        "expired"
+    } else if certificate.expires_soon(now) {
+        "expiring"
+    } else {
+        "valid"
+    };
+    SamlCertificateInfo {
+        id: id.to_owned(),
+        fingerprint: certificate.fingerprint(),
+        pem: certificate.pem(),
+        created: certificate.created.seconds(),
+        expires: certificate.expires.seconds(),
+        status: status.to_owned(),
+        signs_for: apps(&|assigned| assigned.signing == id),
+        published_for: apps(&|assigned| assigned.published.as_deref() == Some(id)),
+    }
+}
+
+async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
+    let view = app.handle.view();
+    let all = view.all::<SamlCertificate>(&page.query.after);
+    page.respond("certificates", all.map(|(id, certificate)| describe(&view, id, certificate, app.now())))
+}
+
+async fn create(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
+    let (id, receipt) = change(&app, admin, CreateSamlCertificate, &wait).await?;
+    let view = app.handle.view();
+    let certificate = view.get(&id).ok_or_else(|| not_found("SAML certificate", &id))?;
+    Ok((StatusCode::CREATED, with_receipt(describe(&view, &id, certificate, app.now()), &receipt)).into_response())
+}
+
+async fn remove(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(id): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, DeleteSamlCertificate { id }, &wait).await
+}
+
+async fn mark_compromised(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(id): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, MarkCertificateCompromised { id }, &wait).await
+}
+
+async fn publish(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((id, certificate)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Publish }, &wait).await
+}
+
+async fn activate(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((id, certificate)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Activate }, &wait).await
+}
+
+async fn unpublish(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named((id, certificate)): Named<(String, String)>,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, SetAppCertificate { app: id, certificate, step: CertificateStep::Unpublish }, &wait).await
+}

@@ -1,0 +1,51 @@
+//! Converts a service provider's metadata (SAML Metadata, section 2.4.4) into the fields of an app.
+
+use serde_json::{Map, Value, json};
+use symbolon_core::apps::saml::{EMAIL_FORMAT, METADATA_NAMESPACE as MD, POST_BINDING, PROTOCOL_NAMESPACE};
+use symbolon_core::config::MAX_SAML_METADATA_BYTES;
+
+use super::ParseError;
+use super::document::{self, Element, boolean};
+
+/// Returns `saml_entity_id`, `saml_acs_urls` and `saml_acs_indexes`, and `saml_name_id` if the service provider accepts
+/// only email addresses.
+///
+/// # Errors
+/// The document exceeds a limit, or does not describe one service provider that accepts the HTTP-POST binding.
+pub fn parse_metadata(text: &str) -> Result<Map<String, Value>, ParseError> {
+    let root = document::parse(text, MAX_SAML_METADATA_BYTES)?;
+    let entities: Vec<&Element> = match root.is(MD, "EntityDescriptor") {
+        true => vec![&root],
+        false => root.children(MD, "EntityDescriptor").collect(),
+    };
+    let providers: Vec<(&str, &Element)> = entities.into_iter().filter_map(service_provider).collect();
+    let [(entity_id, provider)] = providers[..] else { return Err(ParseError::NotOneProvider) };
+    let services = provider.children(MD, "AssertionConsumerService");
+    let mut services: Vec<&Element> = services.filter(|it| it.attribute("Binding") == Some(POST_BINDING)).collect();
+    // The default is the first service that is marked as such, or else the first that is not marked otherwise.
+    services.sort_by_key(|service| match service.attribute("isDefault").and_then(boolean) {
+        Some(true) => 0,
+        None => 1,
+        Some(false) => 2,
+    });
+    let urls: Option<Vec<&str>> = services.iter().map(|service| service.attribute("Location")).collect();
+    let urls = urls.filter(|urls| !urls.is_empty()).ok_or(ParseError::NoConsumerService)?;
+    let indexes: Option<Vec<&str>> = services.iter().map(|service| service.attribute("index")).collect();
+    let mut fields = Map::new();
+    fields.insert("saml_entity_id".into(), json!(entity_id));
+    fields.insert("saml_acs_urls".into(), json!(urls));
+    fields.insert("saml_acs_indexes".into(), json!(indexes.unwrap_or_default()));
+    let formats: Vec<&str> = provider.children(MD, "NameIDFormat").map(Element::text).collect();
+    if formats == [EMAIL_FORMAT] {
+        fields.insert("saml_name_id".into(), json!("email"));
+    }
+    Ok(fields)
+}
+
+fn service_provider(entity: &Element) -> Option<(&str, &Element)> {
+    let is_saml2 = |descriptor: &&Element| {
+        let protocols = descriptor.attribute("protocolSupportEnumeration").unwrap_or_default();
+        protocols.split_whitespace().any(|protocol| protocol == PROTOCOL_NAMESPACE)
+    };
+    Some((entity.attribute("entityID")?, entity.children(MD, "SPSSODescriptor").find(is_saml2)?))
+}
