@@ -40,6 +40,26 @@ pub const MAX_RECORDS_PER_FRAME: usize = 64;
 pub const MAX_TOKEN_KEYS: usize = 16;
 /// Signing keys of each other algorithm in one record. RSA keys are long, and a record has a limit.
 pub const MAX_FURTHER_KEYS: usize = 4;
+/// SAML signing certificates. Nodes that create them concurrently can exceed this.
+pub const MAX_SAML_CERTIFICATES: usize = 16;
+/// Assertion consumer service URLs of one SAML app.
+pub const MAX_SAML_ACS_URLS: usize = 32;
+/// Attributes that one SAML app receives.
+pub const MAX_SAML_ATTRIBUTES: usize = 32;
+/// Bytes of a SAML `AuthnRequest`, after decoding and decompression.
+pub const MAX_SAML_REQUEST_BYTES: usize = 32 << 10;
+/// Bytes of a service provider's metadata document.
+pub const MAX_SAML_METADATA_BYTES: usize = 256 << 10;
+/// Nesting depth of the elements in a SAML document.
+pub const MAX_XML_DEPTH: usize = 16;
+/// Elements in a SAML document.
+pub const MAX_XML_ELEMENTS: usize = 2048;
+/// Attributes of one element in a SAML document, and namespaces in its scope.
+pub const MAX_XML_ATTRIBUTES: usize = 32;
+/// Bytes of the `ID` of a SAML request.
+pub const MAX_SAML_ID_BYTES: usize = 256;
+/// Bytes of a SAML `RelayState`. The standard allows 80, but many apps send a URL.
+pub const MAX_RELAY_STATE_BYTES: usize = 2048;
 /// The most overridden sections of the settings that one record announces.
 pub const MAX_LOCAL_SECTIONS: usize = 16;
 /// The most incarnations of one node that its peers tell apart. When a node has more, it closes all but the newest

@@ -53,6 +53,7 @@ pub fn work(work: Work) -> Worked {
     match work {
         Work::VerifyPassword { password, hash } => Worked::Verified { matches: *password == hash, hash },
         Work::HashPassword { password } => Worked::Hashed(password.to_string()),
+        Work::GenerateRsaKey => Worked::RsaKey(b"a key for fake RSA".to_vec().into()),
         Work::Call(call) => Worked::Called { address: call.address, text: None, is_new: true },
         Work::AskDirectory(_) => Worked::Attested(Attested::Silent),
         Work::Settle(_) => unreachable!("the replica does this itself"),

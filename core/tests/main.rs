@@ -108,6 +108,7 @@ mod replica_reach;
 mod replica_recovery;
 mod replica_restored;
 mod replica_wire;
+mod saml;
 mod settings;
 
 /// Cargo does not look for tests in this folder, so a file that is missing above would never run.

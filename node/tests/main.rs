@@ -86,6 +86,8 @@ mod recovery;
 mod released;
 mod reload;
 mod renames;
+mod saml;
+mod saml_documents;
 mod saved_characters;
 mod saved_files;
 mod service;

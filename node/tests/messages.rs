@@ -26,6 +26,7 @@ const PLACES: &[&str] = &[
     "node/server/src/recipes/roles.rs",
     "node/server/src/recipes/values.rs",
     "node/server/src/recipes/wanted.rs",
+    "node/server/src/saml/",
     "node/server/src/setup/branding/upload.rs",
 ];
 /// Sources whose sentences may have translations: the console shows those that validate cluster-wide settings.
@@ -219,6 +220,7 @@ fn no_translation_outlives_its_sentence() {
 
 /// Questions that change nothing, and whose refusal leaves no audit line.
 const WITHOUT_A_LINE: &[&str] = &[
+    "accept_saml_request",
     "ask_for_passkey",
     "begin_authenticator_enrolment",
     "begin_passkey_enrolment",
@@ -234,6 +236,7 @@ const WITHOUT_A_LINE: &[&str] = &[
     "read_email_link",
     "read_enrolment",
     "read_enrolment_link",
+    "read_identity_provider",
     "read_invitation",
     "read_link",
     "read_ticket",

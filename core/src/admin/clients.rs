@@ -219,6 +219,7 @@ fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> 
     }
     changes.push(Change::put(id.as_str(), &client)?);
     changes.extend(pairwise::salt(on, &client)?);
+    changes.extend(apps::saml::assign_certificate(on, &id, &client)?);
     // The access rule of a deleted app with this id also holds for the new one, unless the request changes it.
     changes.extend(access::change_rule(on.state, &id, &given.rule)?);
     Ok((Created { id, secret: secret.map(|(secret, _)| secret) }, changes))

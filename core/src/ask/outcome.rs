@@ -64,6 +64,8 @@ pub enum Work {
         /// The password as it was typed.
         password: Zeroizing<String>,
     },
+    /// Generate an RSA private key.
+    GenerateRsaKey,
     /// Read a document that somebody else publishes.
     Fetch {
         /// The URL.
@@ -175,6 +177,8 @@ pub enum Worked {
     },
     /// The hash of a new password.
     Hashed(String),
+    /// A new RSA private key in PKCS #8 format.
+    RsaKey(Zeroizing<Vec<u8>>),
     /// A document that somebody else publishes.
     Fetched {
         /// The URL.
@@ -299,6 +303,14 @@ impl Known {
         })
     }
 
+    /// The result of [`Work::GenerateRsaKey`]; `None` if it was not requested yet.
+    pub fn rsa_key(&self) -> Option<&[u8]> {
+        self.worked.iter().find_map(|worked| match worked {
+            Worked::RsaKey(key) => Some(key.as_slice()),
+            _ => None,
+        })
+    }
+
     /// Whether a majority of all nodes holds the changes of [`Work::Settle`]; `None` if there were none.
     pub fn settled(&self) -> Option<bool> {
         self.worked.iter().find_map(|worked| match worked {
@@ -362,6 +374,7 @@ impl std::fmt::Debug for Work {
         f.write_str(match self {
             Work::VerifyPassword { .. } => "VerifyPassword",
             Work::HashPassword { .. } => "HashPassword",
+            Work::GenerateRsaKey => "GenerateRsaKey",
             Work::Fetch { .. } => "Fetch",
             Work::Call(_) => "Call",
             Work::AskDirectory(_) => "AskDirectory",
@@ -377,6 +390,7 @@ impl std::fmt::Debug for Worked {
         f.write_str(match self {
             Worked::Verified { .. } => "Verified",
             Worked::Hashed(_) => "Hashed",
+            Worked::RsaKey(_) => "RsaKey",
             Worked::Fetched { .. } => "Fetched",
             Worked::Called { .. } => "Called",
             Worked::Attested(_) => "Attested",

@@ -40,6 +40,7 @@ mod verify;
 
 #[doc(hidden)]
 pub use authorize::AccessDenied as Turned;
+pub(crate) use authorize::Handover;
 pub use authorize::{
     AccessDenied, Allow, App, Asking, Authorization, Authorize, ConfirmSignIn, PushRequest, Pushed, TakeBack,
     challenge,

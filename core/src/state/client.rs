@@ -270,6 +270,20 @@ pub struct Client {
     #[cbor(skip_if = "Vec::is_empty")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub saml_acs_urls: Vec<String>,
+    /// The metadata index of each URL in `saml_acs_urls`. By default, the URLs are numbered from 0.
+    #[n(84)]
+    #[cbor(skip_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub saml_acs_indexes: Vec<String>,
+    /// The user's SAML NameID: `sub` (the default), `username` or `email`.
+    #[n(85)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub saml_name_id: Option<String>,
+    /// The SAML attributes, each as `NAME=SOURCE`, such as `mail=email`. Defaults to `username`, `name`, `email` and
+    /// `groups`.
+    #[n(86)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub saml_attributes: Option<Vec<String>>,
     /// The URL of an MCP server, which clients request as a resource (RFC 8707).
     #[n(90)]
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -24,6 +24,7 @@ use super::factor_resets::{Enrolments, FactorResets};
 use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
 use super::policy::{ClusterPolicies, FilePolicyStart};
+use super::saml::{AppCertificates, SamlCertificate};
 use super::scope::Scope;
 use super::status;
 use super::subject_salt::SubjectSalt;
@@ -68,6 +69,9 @@ pub const TABLE: &[Kind] = &[
     held::<Consent>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),
+    held::<SamlCertificate>(),
+    held::<AppCertificates>(),
+    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses"),
     held::<StoredSection>(),
     held::<SiteLogo>(),
     held::<UpstreamIdentity>(),

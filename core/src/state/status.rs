@@ -7,6 +7,8 @@ use super::{Collection, Value};
 pub const CLIENTS: Collection = Collection(3);
 /// Denials of token signing keys, which were withdrawn.
 pub const KEYS: Collection = Collection(7);
+/// Denials of SAML certificates, which were marked as compromised. They are never lifted.
+pub const SAML_CERTIFICATES: Collection = Collection(58);
 /// Denials of users, who were disabled.
 pub const USERS: Collection = Collection(11);
 /// Denials of API tokens, which were revoked. They are never lifted.

@@ -59,6 +59,7 @@ impl DataKey {
                 ClientSecret::COLLECTION,
                 SharedSecrets::COLLECTION,
                 ExchangeRule::COLLECTION,
+                super::AppCertificates::COLLECTION,
                 status::CLIENTS,
             ],
             DataKey::User(_) => &[

@@ -32,6 +32,7 @@ pub mod presets;
 pub mod readiness;
 pub mod receipt;
 pub mod recovery;
+pub mod saml;
 pub mod sessions;
 pub mod settings;
 pub mod statistics;

@@ -16,6 +16,7 @@ pub mod net;
 pub mod pki;
 pub mod recipes;
 pub mod runtime;
+pub mod saml;
 pub mod settings;
 pub mod setup;
 pub mod storage;

@@ -148,6 +148,8 @@ tasks! {
     RevokeApiToken revoke_api_token 1 "revoke an API token while another node transfers it",
     RemoveTokenOwner remove_token_owner 1 "disable and delete the owner of API tokens",
     UseApiToken use_api_token 1 "a script tests the limits of its API token",
+    SamlSignIn saml_sign_in 1 "PERSON signs in to SAML apps, and is denied access to one",
+    SamlRollover saml_rollover 1 "replace a SAML app's certificate while another node deletes it",
     Register register 1 "an app registers itself and requests authorization from PERSON",
     Race race 3 "two nodes change PERSON or APP concurrently",
     CutOff cut_off 1 "a new user or app sends a request to an isolated node",
@@ -168,6 +170,7 @@ impl Task {
     pub fn needs_http(self) -> bool {
         use Task::*;
         matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
+            || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }
 }

@@ -5,11 +5,11 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
-use super::{api_tokens, invitations, names, policies, settings};
+use super::{api_tokens, invitations, names, policies, saml, settings};
 use crate::worlds::quick::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] =
-    &[GENERAL, settings::BUGS, policies::BUGS, api_tokens::BUGS, names::BUGS, invitations::BUGS];
+    &[GENERAL, settings::BUGS, policies::BUGS, api_tokens::BUGS, names::BUGS, invitations::BUGS, saml::BUGS];
 
 /// All planted bugs.
 pub const CATALOGUE: &[CatalogueEntry] = &{

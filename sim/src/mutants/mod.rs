@@ -18,6 +18,7 @@ mod invitations;
 mod member;
 mod names;
 mod policies;
+mod saml;
 mod settings;
 
 use std::str::FromStr;

@@ -13,6 +13,7 @@ use symbolon_core::state::{
     Alias, AliasOwner, ApiToken, Capability, ClusterPolicies, Enrolments, EntryKind, FactorResets, FilePolicyStart,
     InvitationUse, Member, RESTRICTIONS, SiteLogo, Statement, StatementKind, StoredSection, UserInvitation,
 };
+use symbolon_core::state::{AppCertificates, SamlCertificate};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
@@ -69,6 +70,9 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
         without.collections.extend([ApiToken::COLLECTION.0, symbolon_core::state::status::API_TOKENS.0]);
         without.collections.extend([Alias::COLLECTION.0, AliasOwner::COLLECTION.0]);
         without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
+        let saml = [SamlCertificate::COLLECTION, AppCertificates::COLLECTION];
+        without.collections.extend(saml.map(|collection| collection.0));
+        without.collections.insert(symbolon_core::state::status::SAML_CERTIFICATES.0);
         without.entries.insert(EntryKind::RETIRED_KEY.0);
     }
     if plan.is_older(place) {

@@ -106,7 +106,7 @@ const SERVER: Layers = &[
     &["setup::branding", "pki::acme", "pki::certificate", "setup::new_node", "cluster::new_pod"],
     &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::own_command", "mail"],
     &["directory", "net::fetch", "cluster::kubernetes", "cluster::peer_http", "recipes", "net::server"],
-    &["net::client", "runtime::handle", "i18n"],
+    &["net::client", "runtime::handle", "i18n", "saml"],
     &["runtime::clock", "net::dial", "telemetry", "pki::tls"],
     &["pki::authority", "runtime::ports"],
     &["config"],

@@ -29,6 +29,11 @@ impl Reauthentication {
             let prompt = if query.is_empty() { Vec::new() } else { vec!["login"] };
             return Ok(Reauthentication { prompt, max_age_s: None });
         }
+        if super::saml_handover::app_of(on.state, &sent.form).is_some() {
+            let prompts = sent.form.get("prompt").unwrap_or_default();
+            let prompt = ["login"].into_iter().filter(|login| prompts.split(' ').any(|it| it == *login)).collect();
+            return Ok(Reauthentication { prompt, max_age_s: None });
+        }
         let redirect = Redirect::read(on, &sent.form).map_err(|stop| stop.map(drop))?;
         let params = Params::read(on, &sent, &redirect).map_err(drop)?;
         let prompts: Vec<&str> = sent.form.get("prompt").unwrap_or_default().split(' ').collect();

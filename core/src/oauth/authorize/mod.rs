@@ -9,11 +9,13 @@ mod progress;
 mod pushed;
 mod redirect;
 mod refusal;
+mod saml_handover;
 
 pub use consent::{Allow, Asking, TakeBack};
 pub use progress::ConfirmSignIn;
 pub use pushed::{PushRequest, Pushed};
 pub use redirect::App;
+pub(crate) use saml_handover::Handover;
 
 use std::time::Duration;
 
@@ -157,6 +159,9 @@ impl Authorize {
     fn read(&self, on: &Context<'_>) -> Result<Outcome<Authorization>, Stop<Box<Authorization>>> {
         let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
         let sent = RawParams::read(on, &self.query, progress.is_some())?;
+        if let Some(answer) = self.hand_over_to_saml(on.state, &sent.form) {
+            return Ok(Outcome::answer(answer));
+        }
         let redirect = Redirect::read(on, &sent.form)?;
         if let Some(why) = self.progress.as_deref().and_then(progress::refusal) {
             return Ok(Outcome::answer(redirect.refuse(on, "access_denied", why)));

@@ -12,7 +12,7 @@ use crate::time::Wall;
 /// A sealed progress expires after this time.
 const UNDER_WAY_MS: u64 = 3600 * 1000;
 /// The query parameter with the sealed progress. It is always the last one.
-const MARK: &str = "&progress=";
+pub(super) const MARK: &str = "&progress=";
 const REFUSED: &str = "refused";
 const BARRED: &str = "barred";
 

@@ -10,13 +10,14 @@ use serde_json::{Value, json};
 
 use super::pattern::Pattern;
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 9] = [
     include_str!("../../texts/messages/admin.toml"),
     include_str!("../../texts/messages/cluster.toml"),
     include_str!("../../texts/messages/http.toml"),
     include_str!("../../texts/messages/login.toml"),
     include_str!("../../texts/messages/oauth.toml"),
     include_str!("../../texts/messages/recipes.toml"),
+    include_str!("../../texts/messages/saml.toml"),
     include_str!("../../texts/messages/settings.toml"),
     include_str!("../../texts/messages/settings_test.toml"),
 ];

@@ -493,6 +493,15 @@ texts! {
     logo: LogoTexts {
         label, help, upload, remove, trademarks
     }
+    saml: Saml {
+        title(app), lead, step_publish, step_trust, step_activate, step_remove, certificate, status, expires(day), signing,
+        published, unused, other_apps, expiring, expired, compromised, publish, activate, unpublish, delete, create, pem(id),
+        needs_email(app, link), needs_username(app)
+    }
+    saml_events: SamlEvents {
+        created(id), not_created, stored(id), deleted(id), compromised(id), not_changed(id), published(id, app),
+        activated(id, app), unpublished(id, app), app_changed(app), app_not_changed(app)
+    }
     app_secret: AppSecret {
         question(app), once, former, go, cancel, none(app), none_public(link), none_key(link), none_certificate(link)
     }

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use symbolon_core::ask::{Attested, Call, Work, Worked};
-use symbolon_core::crypto::Crypto;
+use symbolon_core::crypto::{Crypto, JwsAlgorithm};
 use symbolon_core::oauth::ProbeResponse;
 use tokio::sync::Semaphore;
 
@@ -77,6 +78,9 @@ impl BlockingPool for Threads {
             let fetcher = self.fetcher.clone();
             return Box::pin(async move { Some(fetcher.document_for(source, address, max_age).await) });
         }
+        if let Work::GenerateRsaKey = work {
+            return Box::pin(generate_rsa_key(self.crypto.clone()));
+        }
         if let Work::AskDirectory(inquiry) = work {
             let Some(directory) = &self.directory else {
                 return Box::pin(std::future::ready(Some(Worked::Attested(Attested::Silent))));
@@ -99,6 +103,19 @@ impl BlockingPool for Threads {
     }
 }
 
+/// Waits for the key that the provider generates on its own thread. After a timeout, the next request gets that key.
+async fn generate_rsa_key(crypto: Crypto) -> Option<Worked> {
+    const PAUSE: Duration = Duration::from_millis(20);
+    const ATTEMPTS: usize = 600;
+    for _ in 0..ATTEMPTS {
+        if let Some(key) = crypto.jws.generate(JwsAlgorithm::Rs256, &*crypto.random) {
+            return Some(Worked::RsaKey(key));
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    None
+}
+
 fn done(work: Work, crypto: &Crypto) -> Option<Worked> {
     match work {
         Work::VerifyPassword { password, hash } => {
@@ -107,6 +124,6 @@ fn done(work: Work, crypto: &Crypto) -> Option<Worked> {
         }
         Work::HashPassword { password } => password::hash(&password, crypto).ok().map(Worked::Hashed),
         Work::AskDirectory(_) | Work::Fetch { .. } | Work::Call(_) | Work::Tell { .. } => None,
-        Work::Settle(_) | Work::Arbitrate(_) => None,
+        Work::Settle(_) | Work::Arbitrate(_) | Work::GenerateRsaKey => None,
     }
 }

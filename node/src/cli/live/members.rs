@@ -322,6 +322,7 @@ async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
         }
     }
     list_secrets(node).await?;
+    super::saml::report_compromise(node).await?;
     if node.json {
         return Ok(());
     }

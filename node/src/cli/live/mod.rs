@@ -22,6 +22,7 @@ mod plain;
 mod reach;
 mod recipes;
 mod recovery;
+mod saml;
 mod saved;
 mod settings;
 mod show;
@@ -84,6 +85,9 @@ pub(super) enum LiveCommand {
     /// List, rotate and revoke signing keys.
     #[command(subcommand)]
     Key(keys::KeyCommand),
+    /// Manage the signing certificates of SAML apps.
+    #[command(subcommand)]
+    Saml(saml::SamlCommand),
     /// Recheck the users of the LDAP directory.
     #[command(subcommand)]
     Directory(directory::DirectoryCommand),
@@ -202,6 +206,7 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Client(command) => command.run(node).await,
         LiveCommand::Session(command) => command.run(node).await,
         LiveCommand::Key(command) => command.run(node).await,
+        LiveCommand::Saml(command) => command.run(node).await,
         LiveCommand::Token(command) => command.run(node).await,
         LiveCommand::Directory(command) => command.run(node).await,
         LiveCommand::Settings(command) => command.run(node).await,

@@ -58,6 +58,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Alias>,
     same::<AliasOwner>,
     same::<EmailChange>,
+    same::<SamlCertificate>,
+    same::<AppCertificates>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -166,6 +168,7 @@ pub fn members() -> Vec<Vec<u8>> {
         .into_iter()
         .chain(policies())
         .chain(names())
+        .chain(saml())
         .zip(0_u8..)
         .map(|(value, kind)| [&[kind], &value[..]].concat())
         .collect()
@@ -188,6 +191,15 @@ fn names() -> [Vec<u8>; 3] {
     let address = "anna@example.org".into();
     let change = EmailChange { sub, address, former: None, id: [4; 16], expires: at, known: String::new() };
     [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&change)]
+        .map(|value| value.expect("it is within its bounds").raw().to_vec())
+}
+
+/// The values of the collections for SAML, in the order of [`MEMBERS`].
+fn saml() -> [Vec<u8>; 2] {
+    let certificate =
+        SamlCertificate { private_key: vec![1; 8], der: vec![2; 8], created: Wall(1), expires: Wall(2) };
+    let assigned = AppCertificates { signing: certificate.id(), published: None, creation: Some([8; 16]) };
+    [Value::of(&certificate), Value::of(&assigned)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 

@@ -9,6 +9,7 @@ mod members;
 mod peers;
 mod provider;
 mod requests;
+mod saml;
 mod settings;
 mod signed;
 mod upstream;
@@ -47,6 +48,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "operator_proof", check: requests::operator_proof, seeds: requests::operator_proofs },
     Target { name: "proxy_header", check: requests::proxy_header, seeds: requests::proxy_headers },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
+    Target { name: "saml_request", check: saml::request, seeds: saml::requests },
+    Target { name: "saml_metadata", check: saml::metadata, seeds: saml::metadata_documents },
     Target { name: "access_token", check: signed::access_token, seeds: signed::access_tokens },
     Target { name: "client_assertion", check: signed::client_assertion, seeds: signed::client_assertions },
     Target { name: "dpop_proof", check: signed::dpop_proof, seeds: signed::dpop_proofs },

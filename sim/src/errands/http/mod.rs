@@ -21,6 +21,7 @@ mod page;
 mod responses;
 mod roles;
 mod routes;
+mod saml;
 mod settings;
 mod sign_in;
 mod tabs;

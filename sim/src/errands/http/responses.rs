@@ -84,8 +84,10 @@ fn check_page(request: &HttpRequest, page: &Page) -> Result<()> {
     for directive in ["default-src 'none'", "script-src 'self'", "base-uri 'none'", "frame-ancestors 'none'"] {
         ensure!(policy.contains(&directive), "the Content-Security-Policy lacks {directive}");
     }
-    // The page for `response_mode=form_post` is the only one whose form leads to an app.
+    // Only the pages for `response_mode=form_post` and for SAML responses have a form that leads to an app.
+    let is_saml_response = request.path.starts_with("/saml/") && page.text.contains("name=\"SAMLResponse\"");
     let posts_to_app = request.path.starts_with("/authorize?") && request.path.contains("response_mode=form_post");
+    let posts_to_app = posts_to_app || is_saml_response;
     ensure!(
         posts_to_app || policy.contains(&"form-action 'self'"),
         "the page allows forms to be submitted to other sites"

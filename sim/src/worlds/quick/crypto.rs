@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use foldhash::quality::FixedState;
 use symbolon_core::crypto::{
-    Aead, Crypto, DecapsulationKey, Ecdsa, Es256Alone, KEM_CIPHERTEXT_BYTES, KEM_PUBLIC_KEY_BYTES, Kem, KemPublicKey,
+    Aead, Crypto, DecapsulationKey, Ecdsa, KEM_CIPHERTEXT_BYTES, KEM_PUBLIC_KEY_BYTES, Kem, KemPublicKey,
     PublicPoint, Random, Secret32, Signature, SigningKey, VerifyingKey,
 };
 use zeroize::Zeroizing;
@@ -21,7 +21,7 @@ const TAG_BYTES: usize = 16;
 /// The fake cryptography of one node, with this source of random numbers.
 pub fn crypto(random: Arc<Source>) -> Crypto {
     let (ecdsa, kem, aead) = (Arc::new(Light), Arc::new(Light), Arc::new(Light));
-    Crypto { random, ecdsa, kem, aead, jws: Arc::new(Es256Alone) }
+    Crypto { random, ecdsa, kem, aead, jws: Arc::new(super::rsa::FakeRsa) }
 }
 
 /// The random numbers of one node: the same seed gives the same bytes. It remembers the values of 32 bytes, so that a

@@ -11,6 +11,7 @@ mod logout;
 mod network;
 mod node;
 mod process;
+pub mod rsa;
 mod run;
 mod stage;
 mod told;

@@ -10,6 +10,7 @@ use symbolon_core::crypto::{
 };
 
 use super::signing;
+use crate::worlds::quick::rsa::FakeRsa;
 
 /// The cryptography of a node that draws its random numbers from this source.
 pub fn crypto(random: Arc<dyn Random>) -> Crypto {
@@ -19,7 +20,7 @@ pub fn crypto(random: Arc<dyn Random>) -> Crypto {
         ecdsa: Arc::new(SeededEcdsa { pure: pure.ecdsa }),
         kem: Arc::new(SeededKem { drawing: drawing.kem, pure: pure.kem }),
         aead: pure.aead,
-        jws: drawing.jws,
+        jws: Arc::new(FakeRsa),
     }
 }
 

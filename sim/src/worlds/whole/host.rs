@@ -135,6 +135,10 @@ impl BlockingPool for AtOnce {
         if let Some(failure) = self.0.app_outages.failure(&work, true_ms()) {
             return Box::pin(std::future::ready(Some(failure)));
         }
+        if let Work::GenerateRsaKey = work {
+            let key = self.0.crypto.bytes::<40>().to_vec();
+            return Box::pin(std::future::ready(Some(Worked::RsaKey(key.into()))));
+        }
         if let Work::Tell { app, text, .. } = &work {
             self.0.outside.receive_logout_token(text);
             let (app, token) = (app.clone(), text.clone());

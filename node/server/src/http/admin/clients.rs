@@ -92,6 +92,7 @@ async fn create(
     Params(wait): Params<Wait>,
     Json(mut profile): Json<Value>,
 ) -> Result<Response, ApiError> {
+    profile.as_object_mut().map_or(Ok(()), super::saml::import_metadata)?;
     let given = Given::take(&mut profile).map_err(Refusal::from)?;
     let client = new_client(&profile).map_err(Refusal::from)?;
     let (Created { id, secret }, receipt) = change(&app, admin, CreateGiven(client.clone(), given), &wait).await?;
@@ -114,6 +115,7 @@ async fn edit(
     Params(wait): Params<Wait>,
     Json(mut profile): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
+    super::saml::import_metadata(&mut profile)?;
     let warning = take_unchanged(&app.handle.view(), &id, &mut profile)?;
     let question = EditClient { id: id.clone(), profile: profile.into() };
     let (client, receipt) = change(&app, admin, question, &wait).await?;

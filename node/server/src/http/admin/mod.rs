@@ -26,6 +26,7 @@ mod plain;
 pub(super) mod policies;
 mod read_only;
 mod recovery;
+pub(super) mod saml;
 mod sessions;
 pub(super) mod settings;
 pub(super) mod settings_probe;
@@ -74,6 +75,7 @@ pub(super) fn routes() -> Routes {
         .merge(invitations::routes())
         .merge(directory::routes())
         .merge(keys::routes())
+        .merge(saml::routes())
         .merge(api_tokens::routes())
         .merge(nodes::routes())
         .merge(recovery::routes())

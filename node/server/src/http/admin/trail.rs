@@ -179,6 +179,15 @@ impl App {
         }
     }
 
+    /// Logs and audits a SAML request that was rejected through the app's fault.
+    pub(in crate::http) fn note_rejected_request(&self, actor: &Actor, client: &str, why: String) {
+        if let Some(left_out) = self.refusals.requests.admit(self.clock.now().tick) {
+            let client = client_in_trail(&self.handle.view(), client);
+            tracing::warn!(client, why, left_out, "rejected a SAML request");
+            self.write_refusal(left_out, actor, Authorize::NAME, client, &why);
+        }
+    }
+
     /// Answers an authorization request. One that is refused leaves a line in the log, too: apps show people little of the reason.
     pub(in crate::http) async fn authorize(
         &self,

@@ -34,6 +34,7 @@ pub(super) fn operations() -> Vec<Operation> {
         .flatten()
         .chain(super::settings::operations())
         .chain(super::api_tokens::operations())
+        .chain(super::saml::certificates())
         .chain(invitations())
         .collect()
 }

@@ -8,6 +8,7 @@ mod derived;
 mod operation;
 mod ops;
 mod page;
+mod saml;
 mod settings;
 mod shape;
 
@@ -48,6 +49,7 @@ fn document(app: &App) -> Value {
             "Dynamic client registration, and sign-in for programs that cannot open a browser.",
             apps::registration(),
         ),
+        ("SAML", "The SAML 2.0 identity provider. Each app has its own endpoints.", saml::identity_provider()),
         ("Resource servers", "Validate the tokens that clients present.", apps::resource_servers()),
         (
             "Administrators",

@@ -144,7 +144,8 @@ pub(super) fn named() -> Value {
     let mut new_user = like(&request::<UserBody>());
     let user_update = sent(schema_of::<Profile>(), &schema(new_user.clone()));
     new_user["required"] = json!(["username"]);
-    let client_update = sent(client_schema(), &json!({ "client_secret?": maybe(&json!("")) }));
+    let client_update =
+        sent(client_schema(), &json!({ "client_secret?": maybe(&json!("")), "saml_metadata?": maybe(&json!("")) }));
     let group_update = with_read_only(sent(schema_of::<Group>(), &json!({})), &json!({ "members": [""] }));
     let schemas = json!({
         "Error": like(&response::<ErrorBody>()),
@@ -154,7 +155,7 @@ pub(super) fn named() -> Value {
         "Introspection": { "anyOf": [schema_of::<ActiveToken>(), like(&json!({ "active": false, "*": null }))] },
         "KeySet": like(&json!({ "keys": [{ "kty": "EC", "kid": "a name", "alg": "ES256", "use": "sig", "*": null }] })),
         "ClientProfile": with_read_only(client_update, &response::<ClientResponse>()),
-        "NewClient": sent(client_schema(), &json!({ "client_id?": maybe(&json!("")), "client_secret?": maybe(&json!("")) })),
+        "NewClient": sent(client_schema(), &json!({ "client_id?": maybe(&json!("")), "client_secret?": maybe(&json!("")), "saml_metadata?": maybe(&json!("")) })),
         "Client": told(client_schema(), &response::<ClientResponse>()),
         "NewUser": sent(schema_of::<Profile>(), &schema(new_user)),
         "UserProfile": with_read_only(user_update, &response::<UserResponse>()),

@@ -58,6 +58,7 @@ pub(super) fn readiness(app: &App) -> Readiness {
     let mut alarms: Vec<Condition> =
         view.readiness.alarms.iter().chain(&of_certificate).chain(&app.rechecks.alarms()).map(told).collect();
     alarms.extend(app.name_alarms.of(&view).iter().map(told));
+    alarms.extend(super::apps::saml::alarms(&view, app.now()).iter().map(told));
     Readiness { ready: reasons.is_empty(), reasons, alarms, version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 

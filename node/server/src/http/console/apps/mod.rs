@@ -1,6 +1,7 @@
 //! The list of all registered apps, searchable by a prefix of their name, id or address.
 
 mod access;
+mod certificate;
 mod delete;
 mod logo;
 mod new;
@@ -54,6 +55,7 @@ pub(super) fn routes() -> Routes {
         .merge(settings::routes())
         .merge(logo::routes())
         .merge(secret::routes())
+        .merge(certificate::routes())
         .merge(delete::routes())
         .merge(access::routes())
         .merge(trial::routes())

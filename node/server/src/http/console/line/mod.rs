@@ -4,6 +4,7 @@
 mod api_tokens;
 mod apps;
 mod names;
+mod saml;
 
 use std::sync::Arc;
 
@@ -96,7 +97,7 @@ impl Teller<'_> {
     /// The sentence that describes an action or its refusal.
     fn sentence(&self, deed: &Deed<'_>, is_refused: bool) -> Words<'static> {
         let told = self.of_person(deed).or_else(|| self.of_access(deed)).or_else(|| self.of_app(deed));
-        let told = told.or_else(|| self.of_api_token(deed));
+        let told = told.or_else(|| self.of_api_token(deed)).or_else(|| self.of_saml(deed));
         let told =
             told.or_else(|| self.of_names(deed)).or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
         let [done, refused] = told.unwrap_or_else(|| {
