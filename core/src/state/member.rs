@@ -26,6 +26,7 @@ use super::group::{Group, Membership};
 use super::issuer::TrustedIssuer;
 use super::mcp::McpServerMark;
 use super::policy::{ClusterPolicies, FilePolicyStart};
+use super::saml::{AppCertificates, SamlCertificate};
 use super::scope::Scope;
 use super::status;
 use super::subject_salt::SubjectSalt;
@@ -73,6 +74,9 @@ pub const TABLE: &[Kind] = &[
     held::<McpServerMark>(),
     plain::<ExchangeRule>(),
     held::<SubjectSalt>(),
+    held::<SamlCertificate>(),
+    held::<AppCertificates>(),
+    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses"),
     held::<StoredSection>(),
     held::<SiteLogo>(),
     held::<super::AppOrigin>(),

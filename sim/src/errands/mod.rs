@@ -157,6 +157,8 @@ tasks! {
     UseApiToken use_api_token 1 "a script tests the limits of its API token",
     AddAppPassword add_app_password 1 "PERSON creates an app password",
     EndAppPasswords end_app_passwords 1 "revoke a user's app passwords in several ways",
+    SamlSignIn saml_sign_in 1 "PERSON signs in to SAML apps, and is denied access to one",
+    SamlRollover saml_rollover 1 "replace a SAML app's certificate while another node deletes it",
     Register register 1 "an app registers itself and requests authorization from PERSON",
     UseMcp use_mcp 1 "MCP clients get tokens for PERSON, and lose them",
     Race race 3 "two nodes change PERSON or APP concurrently",
@@ -182,6 +184,7 @@ impl Task {
         matches!(self, OpenProtectedSite)
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
             || matches!(self, SignInWithKerberos | UseLdap)
+            || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }
 }

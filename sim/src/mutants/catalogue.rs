@@ -5,7 +5,9 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
-use super::{api_tokens, app_passwords, forward_auth, invitations, kerberos, ldap, mcp, names, policies, settings};
+use super::{
+    api_tokens, app_passwords, forward_auth, invitations, kerberos, ldap, mcp, names, policies, saml, settings,
+};
 use crate::worlds::quick::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
@@ -20,6 +22,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     kerberos::BUGS,
     ldap::BUGS,
     invitations::BUGS,
+    saml::BUGS,
 ];
 
 /// All planted bugs.

@@ -23,6 +23,7 @@ mod mcp;
 mod member;
 mod names;
 mod policies;
+mod saml;
 mod settings;
 
 use std::str::FromStr;

@@ -34,7 +34,9 @@ impl Reauthentication {
             return Ok(Reauthentication { prompt, max_age_s: None });
         }
         // A client's metadata document is not fetched before the sign-in.
-        let max_age_s = if document_url(on, &sent.form).is_some() {
+        let max_age_s = if super::saml_handover::app_of(on.state, &sent.form).is_some() {
+            None
+        } else if document_url(on, &sent.form).is_some() {
             sent.form.get("max_age").and_then(|seconds| seconds.parse().ok())
         } else {
             let redirect = Redirect::read(on, &sent.form).map_err(|stop| stop.map(drop))?;

@@ -9,6 +9,7 @@ mod progress;
 mod pushed;
 mod redirect;
 mod refusal;
+mod saml_handover;
 mod site;
 mod unverified;
 
@@ -17,6 +18,7 @@ pub use fresh::NeedsFreshSignIn;
 pub use progress::ConfirmSignIn;
 pub use pushed::{PushRequest, Pushed};
 pub use redirect::App;
+pub(crate) use saml_handover::Handover;
 pub(crate) use site::site_sign_in_url;
 
 use std::time::Duration;
@@ -167,6 +169,9 @@ impl Authorize {
         }
         let progress = self.progress.as_deref().and_then(|mark| Progress::open(on, &self.query, mark));
         let sent = RawParams::read(on, &self.query, progress.is_some())?;
+        if let Some(answer) = self.hand_over_to_saml(on.state, &sent.form) {
+            return Ok(Outcome::answer(answer));
+        }
         if let Some(outcome) = self.before_fetching(on, &sent.form) {
             return Ok(outcome);
         }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::pattern::Pattern;
 
-const FILES: [&str; 10] = [
+const FILES: &[&str] = &[
     include_str!("../../texts/messages/admin.toml"),
     include_str!("../../texts/messages/cluster.toml"),
     include_str!("../../texts/messages/http.toml"),
@@ -19,6 +19,7 @@ const FILES: [&str; 10] = [
     include_str!("../../texts/messages/mcp.toml"),
     include_str!("../../texts/messages/oauth.toml"),
     include_str!("../../texts/messages/recipes.toml"),
+    include_str!("../../texts/messages/saml.toml"),
     include_str!("../../texts/messages/settings.toml"),
     include_str!("../../texts/messages/settings_test.toml"),
 ];

@@ -61,6 +61,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppOrigin>,
     same::<EmailChange>,
     same::<AppPassword>,
+    same::<SamlCertificate>,
+    same::<AppCertificates>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -171,6 +173,7 @@ pub fn members() -> Vec<Vec<u8>> {
         .chain(policies())
         .chain(names())
         .chain([app_password()])
+        .chain(saml())
         .zip(0_u8..)
         .map(|(value, kind)| [&[kind], &value[..]].concat())
         .collect()
@@ -208,6 +211,15 @@ fn app_password() -> Vec<u8> {
         marks: RevocationMarks::default(),
     };
     Value::of(&password).expect("it is within its bounds").raw().to_vec()
+}
+
+/// The values of the collections for SAML, in the order of [`MEMBERS`].
+fn saml() -> [Vec<u8>; 2] {
+    let certificate =
+        SamlCertificate { private_key: vec![1; 8], der: vec![2; 8], created: Wall(1), expires: Wall(2) };
+    let assigned = AppCertificates { signing: certificate.id(), published: None, creation: Some([8; 16]) };
+    [Value::of(&certificate), Value::of(&assigned)]
+        .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
 fn consent() -> Consent {
