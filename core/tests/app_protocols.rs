@@ -14,6 +14,7 @@ use symbolon_core::state::{AppProtocol, Client, schema_of};
 use crate::common::cluster::Cluster;
 use crate::oauth_fixture::flow::Flow;
 use crate::oauth_fixture::{SECRET, Verdict, World, basic};
+use crate::saml::cluster;
 
 const OTHERS: [AppProtocol; 4] = [AppProtocol::ForwardAuth, AppProtocol::Ldap, AppProtocol::Saml, AppProtocol::Mcp];
 
@@ -69,7 +70,7 @@ fn every_profile_field_belongs_to_a_protocol() {
 
 #[test]
 fn new_app_has_no_grant_types_and_a_secret_only_if_its_protocol_uses_one() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = cluster(1);
     cluster.define(0, "tools");
     for (protocol, has_secret) in
         [(AppProtocol::ForwardAuth, false), (AppProtocol::Ldap, true), (AppProtocol::Mcp, true)]
@@ -84,7 +85,7 @@ fn new_app_has_no_grant_types_and_a_secret_only_if_its_protocol_uses_one() {
 
 #[test]
 fn field_of_another_protocol_is_refused_by_name() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = cluster(1);
     let oauth = [
         ("redirect_uris", json!(["https://app.example/back"])),
         ("grant_types", json!(["client_credentials"])),
@@ -116,7 +117,7 @@ fn field_of_another_protocol_is_refused_by_name() {
 
 #[test]
 fn edit_keeps_the_protocol_and_its_fields() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = cluster(1);
     for protocol in [AppProtocol::OpenId, AppProtocol::ForwardAuth, AppProtocol::Ldap] {
         create(&mut cluster, profile(protocol, &json!({}))).expect("a valid app");
     }
@@ -140,7 +141,7 @@ fn edit_keeps_the_protocol_and_its_fields() {
 
 #[test]
 fn older_member_prevents_creation_and_is_named() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = cluster(2);
     cluster.kill(1);
     let capabilities =
         OTHERS.into_iter().filter_map(AppProtocol::capability).map(|capability| capability.0).collect();
@@ -198,7 +199,7 @@ fn oauth_endpoints_refuse_other_protocols_except_introspection_by_an_mcp_server(
 
 #[test]
 fn dynamic_registration_cannot_select_a_protocol() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = cluster(1);
     cluster.reconfigure(0, Config { registration: Registration::Open, ..(*cluster.nodes[0].config).clone() });
     for protocol in OTHERS {
         let mut document = profile(protocol, &json!({ "redirect_uris": ["https://app.example/back"] }));
@@ -218,7 +219,7 @@ fn dynamic_registration_cannot_select_a_protocol() {
 
 #[test]
 fn identity_has_only_visible_groups_and_the_names_that_the_app_chose() {
-    let mut cluster = Cluster::of(1);
+    let mut cluster = cluster(1);
     for name in ["wiki-editors", "staff"] {
         cluster.ask(0, EditGroup { name: name.into(), fields: json!({}) }).expect("a new group");
     }
@@ -243,7 +244,7 @@ fn identity_has_only_visible_groups_and_the_names_that_the_app_chose() {
 
 #[test]
 fn identity_omits_an_address_that_is_unverified_or_shared() {
-    let mut cluster = Cluster::of(2);
+    let mut cluster = cluster(2);
     let add = |cluster: &mut Cluster, node: usize, name: &str, profile: Json| {
         let user = AddUser { name: name.into(), profile, groups: Default::default(), password: None };
         cluster.ask(node, user).expect("a new user");

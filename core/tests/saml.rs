@@ -15,7 +15,7 @@ use symbolon_core::testkit;
 use crate::common::cluster::Cluster;
 use crate::common::toy_jws::ToyJws;
 
-fn cluster(nodes: usize) -> Cluster {
+pub(crate) fn cluster(nodes: usize) -> Cluster {
     let mut cluster = Cluster::of(nodes);
     for place in 0..nodes {
         cluster.kill(place);

@@ -126,7 +126,7 @@ impl Attempt<'_> {
         let ResponseBuilder { on, app, request, .. } = self.responses;
         let (view, client, user) = (on.state, request.client, session.user.as_str());
         let is_forced = request.force_authn && !mutants::on(Mutant::SamlForceAuthnIgnored);
-        if is_forced && !self.handover.proves_sign_in(on, session) {
+        if is_forced && !(session.can_be_fresh() && self.handover.proves_sign_in(on, session)) {
             return Outcome::answer(self.sign_in_first());
         }
         if let Some(why) = session.may_use(view, app).err().filter(|_| !mutants::on(Mutant::SamlAccessUnchecked)) {
