@@ -76,7 +76,7 @@
                         for name, value in pairs(headers) do
                           if name == "cookie" then
                             for cookie in value:gmatch("[^; ][^;]*") do
-                              if not cookie:gsub("^__Host%-", ""):match("^symbolon_site") then kept[#kept + 1] = cookie end
+                              if not cookie:gsub("^__Host%-", ""):match("^symbolon_") then kept[#kept + 1] = cookie end
                             end
                           end
                         end

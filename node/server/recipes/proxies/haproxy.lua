@@ -41,6 +41,8 @@ core.register_action("symbolon", { "http-req" }, function(txn, path)
             txn.http:req_set_header(name, fields[name])
         end
         if not fields["authorization"] then txn.http:req_del_header("authorization") end
+        txn.http:req_del_header("cookie")
+        if fields["cookie"] then txn.http:req_set_header("cookie", fields["cookie"]) end
         txn:set_var("txn.symbolon_allowed", true)
     elseif status then
         local reply = txn:reply({ status = status, body = body })

@@ -18,9 +18,9 @@ pub(super) const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// Matches a path that an app may resolve to another path than the proxy sees. Such a path is never public. The
 /// pattern must be applied without regard to case, and is valid in both RE2 and PCRE.
 pub(super) const AMBIGUOUS: &str = r"[.][.]|//|[;#\x5c\x00-\x1f]|%(?:2[35ef]|3[bf]|5c|[01]|c[01]|u)";
-/// Matches the site's cookie in a `Cookie` header, with one separator.
-pub(super) const SITE_COOKIE: &str =
-    "^(?:__Host-)?symbolon_site[^=;]*=[^;]*;? *|; *(?:__Host-)?symbolon_site[^=;]*=[^;]*";
+/// Matches adjacent cookies of Symbolon in a `Cookie` header, with their separators. A request can have several,
+/// because browsers share cookies between the ports of a host.
+pub(super) const SITE_COOKIE: &str = "^(?:(?:__Host-)?symbolon_[^;]*;? *)+|(?:; *(?:__Host-)?symbolon_[^;]*)+";
 
 /// An ID of up to this length can be its own label.
 const MAX_LABEL_BYTES: usize = 32;

@@ -53,7 +53,7 @@ pub(super) fn files(app: &Deployment) -> Vec<FilledSetting> {
 fn frontend(app: &Deployment, sites: &[&ProxyOrigin]) -> String {
     let hosts = sites.iter().map(|site| {
         let host = match site.wildcard_domain() {
-            Some(domain) => format!(".+[.]{}", literal(domain)),
+            Some(domain) => format!("[^.]+[.]{}", literal(domain)),
             None => literal(&site.host.replace('[', r"\[")),
         };
         format!("acl {} req.fhdr(host) -m reg -i '^{host}(:[0-9]+)?$'", app.name)

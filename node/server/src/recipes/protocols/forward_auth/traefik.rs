@@ -63,10 +63,10 @@ fn entry_point(site: &ProxyOrigin) -> String {
     }
 }
 
-/// The routers of one site. They all outrank those of a less specific wildcard, which may belong to another app.
+/// The routers of one site. Those of a specific host outrank those of a wildcard, which may belong to another app.
 fn routers(app: &Deployment, number: usize, site: &ProxyOrigin) -> String {
     let (host, priority) = match site.wildcard_domain() {
-        Some(domain) => (format!("HostRegexp(`^.+[.]{}$`)", literal(domain)), 4 * domain.split('.').count()),
+        Some(domain) => (format!("HostRegexp(`^[^.]+[.]{}$`)", literal(domain)), 1),
         None => (format!("Host(`{}`)", site.bare_host()), 1001),
     };
     let own = |suffix: &str| format!("{}-{suffix}", app.name);
