@@ -231,8 +231,14 @@ async fn binds_require_tls_access_and_the_dn_of_the_entry() {
     }
     let identity = ldap.extended(WhoAmI).await.expect("a response").0.parse::<WhoAmIResp>();
     assert_eq!(identity.authzid, format!("dn:{BOB}"));
-    assert_eq!(find(ldap, BASE, Scope::Subtree, ANY).await, (0, "bob".to_owned()));
-    for other in [EVA, STAFF] {
+    server.world.json("PUT", "/api/admin/groups/staff", Some(json!({ "description": "A note" }))).await.expect(200);
+    for (filter, expected) in
+        [(ANY, "bob staff"), (&*format!("(member={BOB})"), "staff"), (&*format!("(member={EVA})"), "")]
+    {
+        assert_eq!(find(ldap, BASE, Scope::Subtree, filter).await, (0, expected.to_owned()), "{filter}");
+    }
+    assert_eq!(read(ldap, STAFF, &["member", "description"]).await, json!({ "member": [BOB] }));
+    for other in [EVA, "cn=admins,ou=groups,dc=mail,dc=symbolon"] {
         assert_eq!(find(ldap, other, Scope::Base, ANY).await.0, 32);
     }
 

@@ -116,6 +116,11 @@ impl AppRule {
     pub fn is_open(&self) -> bool {
         *self == AppRule::default()
     }
+
+    /// The rule's groups, if it has a list of them and the user is a member of none.
+    fn unmet_groups(&self, is_member: impl Fn(&str) -> bool) -> Option<&BTreeSet<String>> {
+        self.groups.as_ref().filter(|groups| !groups.iter().any(|one| is_member(one)))
+    }
 }
 
 impl AppDenial {
@@ -212,10 +217,11 @@ impl View {
         }
     }
 
-    /// Whether an app's groups and denials admit a user, whatever factors they have.
-    pub(crate) fn is_assigned(&self, user: &str, sub: Sub, client: &str) -> bool {
-        self.app_denial(sub, client).is_none()
-            && self.obey_rules(client, |group| self.is_member(user, group), || true).is_ok()
+    /// Whether an app's groups and denials admit a user, whatever factors they have. `rules` is the result of
+    /// [`View::app_rules`], which a listing reads only once.
+    pub(crate) fn is_assigned(&self, user: &str, sub: Sub, client: &str, rules: &[Option<&AppRule>]) -> bool {
+        let admits = |rule: &AppRule| rule.unmet_groups(|group| self.is_member(user, group)).is_none();
+        rules.iter().all(|rule| rule.is_some_and(admits)) && self.app_denial(sub, client).is_none()
     }
 
     /// Checks that a user exists and is not disabled.
@@ -245,11 +251,11 @@ impl View {
         has_second_factor: impl Fn() -> bool,
     ) -> Result<(), DenialReason> {
         for rule in self.app_rules(client) {
-            let AppRule { groups, second_factor, .. } = rule.ok_or(DenialReason::Unreadable)?;
-            if let Some(groups) = groups.as_ref().filter(|groups| !groups.iter().any(|one| is_member(one))) {
+            let rule = rule.ok_or(DenialReason::Unreadable)?;
+            if let Some(groups) = rule.unmet_groups(&is_member) {
                 return Err(DenialReason::InNoGroup(groups.clone()));
             }
-            if *second_factor == Some(SecondFactor::Required) && !has_second_factor() {
+            if rule.second_factor == Some(SecondFactor::Required) && !has_second_factor() {
                 return Err(DenialReason::NoSecondFactor);
             }
         }

@@ -143,7 +143,10 @@ impl Entry<'_> {
             (Entry::Fixed(Place::Groups), Attribute::Ou) => texts([GROUPS]),
             (Entry::User(user), _) => user.values(attribute, tree),
             (Entry::Group(group), Attribute::Cn) => texts([&*group.name]),
-            (Entry::Group(group), Attribute::Description) => texts(group.group.description.as_deref()),
+            // The description may be a note for administrators.
+            (Entry::Group(group), Attribute::Description) if tree.only_user().is_none() => {
+                texts(group.group.description.as_deref())
+            }
             (Entry::Group(group), Attribute::EntryUuid) => vec![group_uuid(tree.view, &group.key)],
             (Entry::Group(GroupEntry { members: Some(members), .. }), _) if attribute.lists_members() => {
                 return Values::Users(tree.names.clone(), members.clone());

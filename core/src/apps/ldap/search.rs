@@ -12,7 +12,7 @@ use super::index::{Field, Term};
 use super::schema::Selection;
 use super::tree::Tree;
 use super::{LdapResult, ResultCode};
-use crate::state::{Group, Member, Profile};
+use crate::state::{Group, Member, Profile, View};
 
 /// The entries that every tree has. Their keys are their positions, as digits.
 const FIXED: [(&str, Place); 4] =
@@ -159,9 +159,10 @@ impl<'a> Search<'a> {
                     Some(user) => Box::new(Some(user.clone()).filter(|user| *user > after).into_iter()),
                     None => keys(tree, &self.condition, Kind::User, &after),
                 },
-                (Section::Groups, None) if includes_children_of(Place::Groups) => {
-                    keys(tree, &self.condition, Kind::Group, &after)
-                }
+                (Section::Groups, only) if includes_children_of(Place::Groups) => match only {
+                    Some(user) => groups_of(tree.view, user, &after),
+                    None => keys(tree, &self.condition, Kind::Group, &after),
+                },
                 _ => continue,
             };
             self.candidates.push((section, keys));
@@ -207,8 +208,11 @@ impl<'a> Search<'a> {
             && (self.condition.needs_members() || selects_members() && matches(&entry));
         let entry = match entry {
             Entry::Group(group) if lacks_members => {
-                let keys = tree.index.keys(Term::of(Field::Members, &group.key), &Arc::default());
-                self.reading = Some((group, Box::new(keys), Vec::new()));
+                let keys: Keys<'a> = match tree.only_user() {
+                    Some(user) => Box::new(std::iter::once(user.clone())),
+                    None => Box::new(tree.index.keys(Term::of(Field::Members, &group.key), &Arc::default())),
+                };
+                self.reading = Some((group, keys, Vec::new()));
                 return Step::Continue;
             }
             entry if matches(&entry) => entry,
@@ -244,10 +248,7 @@ fn keys<'a>(tree: &Tree<'a>, condition: &Condition, kind: Kind, after: &Arc<str>
     let list = |lookup: Lookup| -> Keys<'a> {
         match lookup {
             Lookup::Indexed(term) | Lookup::Shared(term) => Box::new(index.keys(term, after)),
-            Lookup::GroupsOf(user) => {
-                let groups = view.groups_of(&user).filter(|group| **group > **after);
-                Box::new(groups.map(Arc::from).collect::<Vec<_>>().into_iter())
-            }
+            Lookup::GroupsOf(user) => groups_of(view, &user, after),
         }
     };
     let mut lists: Vec<Peekable<Keys<'a>>> = lookups.into_iter().map(|lookup| list(lookup).peekable()).collect();
@@ -256,6 +257,12 @@ fn keys<'a>(tree: &Tree<'a>, condition: &Condition, kind: Kind, after: &Arc<str>
         lists.iter_mut().for_each(|list| drop(list.next_if_eq(&next)));
         Some(next)
     }))
+}
+
+/// The keys that follow `after` of a user's groups, in order.
+fn groups_of(view: &View, user: &str, after: &str) -> Keys<'static> {
+    let groups = view.groups_of(user).filter(|group| *group > after);
+    Box::new(groups.map(Arc::from).collect::<Vec<_>>().into_iter())
 }
 
 impl Scope {

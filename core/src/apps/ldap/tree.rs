@@ -1,5 +1,5 @@
 //! The entries that one connection may read. A bind account reads its app's users and groups, a user reads their own
-//! entry, and an anonymous connection reads only the root DSE.
+//! entry and groups, and an anonymous connection reads only the root DSE.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::{LdapResult, ResultCode, check_available};
 use crate::apps::AppIdentity;
 use crate::mutants::{self, Mutant};
 use crate::state::name::form;
-use crate::state::{Client, Group, Namespace, View};
+use crate::state::{AppRule, Client, Group, Namespace, View};
 use crate::time::Now;
 
 const NO_SUCH_OBJECT: LdapResult = ResultCode::NoSuchObject.with("");
@@ -24,6 +24,8 @@ pub struct Tree<'a> {
     pub(super) names: AppNames,
     /// `None` for an anonymous connection.
     pub(super) reader: Option<(&'a Binding, &'a Client)>,
+    /// The app's access rules.
+    rules: Vec<Option<&'a AppRule>>,
 }
 
 impl<'a> Tree<'a> {
@@ -40,7 +42,8 @@ impl<'a> Tree<'a> {
         check_available(view, now)?;
         let reader = binding.map(|binding| binding.recheck(view, now.wall).map(|client| (binding, client)));
         let names = AppNames::of(binding.map_or("", Binding::app));
-        Ok(Tree { view, index, names, reader: reader.transpose()? })
+        let rules = binding.map(|binding| view.app_rules(binding.app())).unwrap_or_default();
+        Ok(Tree { view, index, names, reader: reader.transpose()?, rules })
     }
 
     /// The compare operation (RFC 4511, section 4.10).
@@ -65,10 +68,7 @@ impl<'a> Tree<'a> {
         }
         let entry = match self.place_of(dn).ok_or(NO_SUCH_OBJECT)? {
             Place::User(name) => self.find_user(&name).map(Entry::User),
-            Place::Group(name) if self.only_user().is_none() => {
-                self.find_group(&name).and_then(|key| self.group(key)).map(Entry::Group)
-            }
-            Place::Group(_) => None,
+            Place::Group(name) => self.find_group(&name).and_then(|key| self.group(key)).map(Entry::Group),
             place => Some(Entry::Fixed(place)),
         };
         entry.ok_or(NO_SUCH_OBJECT)
@@ -96,7 +96,8 @@ impl<'a> Tree<'a> {
     pub(super) fn user(&self, key: Arc<str>) -> Option<UserEntry<'a>> {
         let (view, (binding, client)) = (self.view, self.reader?);
         let (sub, profile) = view.peek_enabled_user(&key)?;
-        let is_assigned = view.is_assigned(&key, sub, binding.app()) || mutants::on(Mutant::LdapListsAllUsers);
+        let is_assigned =
+            view.is_assigned(&key, sub, binding.app(), &self.rules) || mutants::on(Mutant::LdapListsAllUsers);
         if !is_assigned || self.only_user().is_some_and(|only| *only != key) {
             return None;
         }
@@ -135,8 +136,12 @@ impl<'a> Tree<'a> {
         (normalized == name || *self.find_group(&normalized)? == *key).then(|| name.to_owned())
     }
 
-    /// The group with this key, if it is visible. Its members are not read yet.
+    /// The group with this key, if it is visible. Its members are not read yet. Users see their own groups, because
+    /// apps such as Gitea search for them after binding as the user.
     pub(super) fn group(&self, key: Arc<str>) -> Option<GroupEntry<'a>> {
+        if self.only_user().is_some_and(|user| !self.view.is_member(user, &key)) {
+            return None;
+        }
         let (group, name) = (self.view.get::<Group>(&key)?, self.group_name(&key)?);
         Some(GroupEntry { key, name, group, members: None })
     }
