@@ -49,6 +49,9 @@ const FORMS: &[(&str, &str)] = &[
     // Look-alike letters from other scripts stay distinct.
     ("еva", "еva"),
     ("K\u{212a}", "kk"),
+    ("Eva O'Neil-Smith", "eva o'neil-smith"),
+    ("Eva  Smith", "eva smith"),
+    ("Eva\tSmith\u{7f}", "eva smith"),
     ("", ""),
     (" \u{200b} ", ""),
 ];

@@ -17,6 +17,10 @@ const MAX_STEPS: usize = 8;
 /// The normalized form by which names are compared (RFC 8265, section 3.3, for names that may have spaces): half-width and full-width
 /// letters become ordinary ones, then lower case and NFC. Spaces at the ends and invisible characters are removed.
 pub fn form(typed: &str) -> String {
+    // An LDAP search may compare the full name of every user, and most are words of ASCII.
+    if typed.split(' ').all(|word| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_graphic())) {
+        return typed.to_ascii_lowercase();
+    }
     let mut form = typed.to_owned();
     for _ in 0..MAX_STEPS {
         let next = match is_plain(&form) {
