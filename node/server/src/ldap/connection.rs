@@ -38,6 +38,7 @@ pub(super) struct Connection {
     /// `None` while the connection is anonymous.
     pub(super) binding: Option<Arc<Binding>>,
     caller: SocketAddr,
+    mode: TlsMode,
     is_secure: bool,
 }
 
@@ -70,10 +71,10 @@ impl Connection {
         }
         let stream = Box::new(WriteTimeout::new(stream, WRITE_TIMEOUT).telling(slot.is_stuck()));
         let (input, output) = Default::default();
-        let connection = Connection { service, stream, input, output, binding: None, caller, is_secure: false };
+        let connection = Connection { service, stream, input, output, binding: None, caller, mode, is_secure: false };
         let outcome = tokio::select! {
             biased;
-            outcome = connection.run(mode, &slot, &stop) => outcome,
+            outcome = connection.run(&slot, &stop) => outcome,
             () = slot.is_needed() => Ok(()),
         };
         if let Err(problem) = outcome {
@@ -81,8 +82,11 @@ impl Connection {
         }
     }
 
-    async fn run(mut self, mode: TlsMode, slot: &ConnectionSlot, stop: &StopSignal) -> io::Result<()> {
-        let mut next = if mode == TlsMode::Implicit { Next::Handshake } else { Next::Request };
+    async fn run(mut self, slot: &ConnectionSlot, stop: &StopSignal) -> io::Result<()> {
+        if self.forces_failover() {
+            return Err(io::Error::other(LdapResult::UNAVAILABLE.message));
+        }
+        let mut next = if self.mode == TlsMode::Implicit { Next::Handshake } else { Next::Request };
         loop {
             match next {
                 Next::Request => {}
@@ -115,6 +119,12 @@ impl Connection {
             self.flush().await?;
             slot.end_answer();
         }
+    }
+
+    /// Whether to close the connection so that the client tries another node. OpenLDAP's library, which most apps use,
+    /// tries its next URL after a failed LDAPS handshake, but neither after an error response nor after a failed StartTLS.
+    fn forces_failover(&self) -> bool {
+        self.mode == TlsMode::Implicit && self.service.check_available().is_err()
     }
 
     /// The next message; `None` if the connection has ended.
@@ -181,12 +191,15 @@ impl Connection {
             self.service.backend.meters.count("symbolon_ldap_requests_total", labels).increment(1);
             self.output.result(id, response, result, &extra);
         }
+        if result == LdapResult::UNAVAILABLE && self.forces_failover() {
+            next = Next::Close;
+        }
         Ok(next)
     }
 
     async fn bind(&mut self, name: &str, password: &[u8]) -> Result<(), LdapResult> {
         let Service { backend, settings, .. } = &*self.service;
-        check_available(&*self.service.view()?, backend.clock.now())?;
+        self.service.check_available()?;
         // An anonymous bind grants nothing. Clients send it before they read the root DSE, and as a health check.
         if name.is_empty() && password.is_empty() {
             return Ok(());

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use rustls::ServerConfig;
-use symbolon_core::apps::ldap::{Bind, Binding, LdapIndex, LdapResult};
+use symbolon_core::apps::ldap::{Bind, Binding, LdapIndex, LdapResult, check_available};
 use symbolon_core::state::View;
 use tokio::sync::{Mutex, watch};
 
@@ -123,6 +123,11 @@ impl Service {
     fn view(&self) -> Result<Arc<View>, LdapResult> {
         let handle = &self.backend.handle;
         if handle.is_down() { Err(LdapResult::UNAVAILABLE) } else { Ok(handle.view().clone()) }
+    }
+
+    /// Checks that this node may answer now.
+    fn check_available(&self) -> Result<(), LdapResult> {
+        check_available(&*self.view()?, self.backend.clock.now())
     }
 
     /// The current view and its index. Anonymous connections read no users, so they never cause an update.
