@@ -314,6 +314,19 @@ fn only_the_user_can_send_the_browser_to_an_unverified_site() {
     mcp.edit(json!({ "for": [] }));
     let Authorization::Barred(page) = mcp.visit(&request) else { panic!("not barred") };
     assert!(matches!(mcp.visit(&page.back), Authorization::Back(_)));
+    assert_eq!((&*page.app.id, page.app.returns_to.as_deref()), ("tools", Some("agent.example")));
+}
+
+#[test]
+fn the_sign_in_page_offers_a_way_back_only_where_it_works() {
+    let (mut mcp, local) = (Mcp::new(), "http://localhost/cb");
+    let id = mcp.register(json!({ "redirect_uris": [BACK, local] })).expect("registered");
+    for (client, back) in [(DOCUMENT, BACK), (DOCUMENT, local), (&id, BACK), (&id, local), ("web", APP)] {
+        let request = query(client, back, "");
+        let Authorization::SignIn { app, .. } = mcp.ask(Authorize::new(&request, None)) else { panic!("{request}") };
+        let refusal = mcp.ask(Authorize::new(&Authorize::refusal(&request), None));
+        assert_eq!(matches!(refusal, Authorization::Back(_)), !app.is_unverified, "{request}");
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from stage import PASSWORD, WIDTHS, Person, Post, Proxy, Stage
+from stage import PASSWORD, VERIFIER, WIDTHS, Person, Post, Proxy, Stage
 
 Act = Callable[[Stage, Person], None]
 ALL = []
@@ -152,6 +152,48 @@ def consent(stage, person):
     person.read("The app’s access was revoked")
     person.open(stage.authorize(client, scope=scope))
     person.see("Notes is requesting access")
+
+
+@scene("connect an MCP client, and remove it")
+def mcp_client(stage: Stage, person: Person) -> None:
+    server, group = f"{person.name}-tools", f"{person.name}-users"
+    resource, local, remote = f"https://{server}.example.org/mcp", f"{stage.app.origin}/back", "https://agent.example/back"
+    stage.node.run("group", "set", group)
+    stage.node.run("app", "add", server, f"mcp_resource={resource}", "scope=tools:read tools:write", f"for={group}")
+    metadata = {"client_name": "Agent", "redirect_uris": [local, remote]}
+    client = person.context.request.post(f"{stage.node.origin}/register", data=metadata).json()["client_id"]
+
+    def connect(client_id: str = client, back: str = local) -> None:
+        person.open(stage.authorize(client_id, resource=resource, redirect_uri=back))
+
+    # Before the sign-in, only a loopback address can be returned to.
+    for client_id, back, links in [("https://agent.example/client.json", remote, 0), (client, remote, 0), (client, local, 1)]:
+        connect(client_id, back)
+        person.see("Sign in")
+        assert person.page.locator("#refuse").count() == links, (client_id, back)
+    person.give_password()
+    person.see(f"You do not have access to {server}")
+    connect(back=remote)
+    assert "agent.example" in person.page.locator("#refuse").inner_text()
+    person.look("mcp-denied")
+    stage.node.run("group", "add-member", group, person.name)
+    connect(back=remote)
+    person.look("mcp-consent")
+    connect()
+    person.look("mcp-consent-local")
+    person.press("Don’t allow")
+    assert person.back_at_app()["error"] == "access_denied"
+    connect()
+    person.press("Allow")
+    form = {"grant_type": "authorization_code", "code": person.back_at_app()["code"], "code_verifier": VERIFIER}
+    tokens = stage.post("/token", form | {"client_id": client, "redirect_uri": local})
+    person.open("/ui/account")
+    person.look("mcp-account")
+    person.press(f"Remove Agent (localhost:{stage.app.server_port})")
+    person.read("The app’s access was revoked")
+    form = {"grant_type": "refresh_token", "client_id": client, "refresh_token": tokens["refresh_token"]}
+    assert person.context.request.post(f"{stage.node.origin}/token", form=form).json()["error"] == "invalid_grant"
+    stage.node.run("app", "delete", server, "--yes")
 
 
 @scene("second step with an authenticator app, and with a recovery code")

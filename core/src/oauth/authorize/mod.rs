@@ -235,7 +235,11 @@ impl AuthorizationRequest<'_> {
             resources.find_map(|url| view.barred_mcp_server(&session.user, url, session.is_mfa()))
         {
             let name = view.get::<Client>(id).map(|server| server.name.clone()).unwrap_or_default();
-            return Some((App { id: id.to_owned(), name, ..App::default() }, why));
+            let client = &self.redirect.client;
+            let returns_to =
+                if client.is_self_registered == Some(true) { self.redirect.place() } else { &client.name };
+            let returns_to = Some(returns_to.to_owned());
+            return Some((App { id: id.to_owned(), name, returns_to, ..App::default() }, why));
         }
         session.may_use(view, &self.redirect.key).err().map(|why| (self.redirect.app(), why))
     }

@@ -39,6 +39,10 @@ pub struct App {
     pub logo_uri: Option<String>,
     /// Whether forward auth protects the app, so that a user who is not admitted cannot return to it.
     pub is_protected: bool,
+    /// Whether the app's redirect URI is not trusted, so that the sign-in page offers no way back to it.
+    pub is_unverified: bool,
+    /// For an MCP server: the client to which the browser returns, by its name or, if it chose that itself, its host.
+    pub returns_to: Option<String>,
 }
 
 /// The redirect URI of one request, and its response mode.
@@ -142,7 +146,8 @@ impl<'a> Redirect<'a> {
         // A logo above a password field suggests that the app can be trusted. An app that registered itself has not earned that.
         let logo_uri = logo_uri.clone().filter(|_| self.client.is_self_registered != Some(true));
         let (policy_uri, tos_uri) = (policy_uri.clone(), tos_uri.clone());
-        App { id: self.key.to_string(), name: name.clone(), policy_uri, tos_uri, logo_uri, is_protected: false }
+        let (id, is_unverified) = (self.key.to_string(), !self.returns_errors);
+        App { id, name: name.clone(), policy_uri, tos_uri, logo_uri, is_unverified, ..App::default() }
     }
 
     /// The host of the redirect URI, or else its scheme, for people to read.

@@ -80,5 +80,5 @@ impl Authorize {
 
 fn displayed(id: &str, client: &Client) -> App {
     let Client { name, policy_uri, tos_uri, logo_uri, .. } = client.clone();
-    App { id: id.to_owned(), name, policy_uri, tos_uri, logo_uri, is_protected: false }
+    App { id: id.to_owned(), name, policy_uri, tos_uri, logo_uri, ..App::default() }
 }

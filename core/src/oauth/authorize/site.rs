@@ -75,7 +75,7 @@ pub(super) fn authorize(
 impl SiteRequest<'_> {
     fn app(&self) -> App {
         let Client { name, policy_uri, tos_uri, logo_uri, .. } = self.client.clone();
-        App { id: self.id.to_owned(), name, policy_uri, tos_uri, logo_uri, is_protected: true }
+        App { id: self.id.to_owned(), name, policy_uri, tos_uri, logo_uri, is_protected: true, ..App::default() }
     }
 
     fn answer(&self, on: &Context<'_>, session: Session) -> Outcome<Authorization> {

@@ -21,8 +21,9 @@ impl Authorize {
     /// document's host as the app's name.
     pub(super) fn before_fetching(&self, on: &Context<'_>, form: &Form) -> Option<Outcome<Authorization>> {
         let url = document_url(on, form)?;
+        let name = uri::host(url).to_owned();
         let sign_in = Authorization::SignIn {
-            app: App { id: mcp_client_key(url), name: uri::host(url).to_owned(), ..App::default() },
+            app: App { id: mcp_client_key(url), name, is_unverified: true, ..App::default() },
             request: self.query.clone(),
             hint: form.get("login_hint").map(str::to_owned),
         };

@@ -21,6 +21,8 @@ struct BarredPage<'a> {
     logo: Option<String>,
     /// Whether nobody may use the app.
     is_closed: bool,
+    /// The name of the app to which the browser can return.
+    back_to: String,
 }
 
 /// Whether somebody has a passkey that can be their second factor.
@@ -34,6 +36,7 @@ pub(in crate::http) fn page(app: &Pages, turned: &AccessDenied) -> Response {
     let has_passkey = can_use_passkey(&app.handle.view(), &turned.user);
     let is_closed = matches!(&turned.why, DenialReason::InNoGroup(groups) if groups.is_empty());
     let logo = app_logos::of_request(&app.handle.view(), &turned.app);
-    let page = BarredPage { site, logo, turned, lacks_factor, has_passkey, is_closed };
+    let back_to = turned.app.returns_to.as_ref().unwrap_or(&turned.app.name).clone();
+    let page = BarredPage { site, logo, turned, lacks_factor, has_passkey, is_closed, back_to };
     (StatusCode::FORBIDDEN, with_logo(render(&page), Some(&turned.app))).into_response()
 }
