@@ -257,6 +257,21 @@ fn tokens_have_only_the_scopes_of_the_server() {
 }
 
 #[test]
+fn the_query_of_a_requested_resource_is_ignored() {
+    let mut mcp = Mcp::new();
+    for suffix in ["%3Fmode%3Da", "/%3F"] {
+        let resource = format!("&resource={TOOLS}{suffix}");
+        let tokens = mcp.connect(DOCUMENT, BACK, &resource);
+        let tokens = mcp.refresh(DOCUMENT, &tokens, &resource).expect("refreshed");
+        assert_eq!(claims(&tokens.access_token)["aud"], TOOLS);
+    }
+    for resource in [format!("{TOOLS}%3Fa%23b"), format!("{TOOLS}/b%3Fa"), "https://tools.example/%3F/mcp".into()] {
+        let request = query(DOCUMENT, BACK, &format!("&resource={resource}"));
+        assert_eq!(mcp.code(&request), Err("invalid_target".into()), "{resource}");
+    }
+}
+
+#[test]
 fn a_document_is_validated_and_fetched_only_for_a_signed_in_user() {
     let mut mcp = Mcp::new();
     assert!(matches!(mcp.ask(Authorize::new(&query(DOCUMENT, BACK, ""), None)), Authorization::SignIn { .. }));

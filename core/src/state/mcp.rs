@@ -60,10 +60,11 @@ pub(crate) fn is_mcp_client_key(text: &str) -> bool {
 }
 
 /// The form in which the URL of an MCP server is stored and compared. Clients vary the case of the scheme and host, the
-/// default port and the trailing slash. `None` unless the text is an http or https URL without a query or fragment.
+/// default port and the trailing slash, and some keep the query of the URL that they connect to. `None` unless the text
+/// is an http or https URL without a fragment.
 pub fn canonical_mcp_resource(url: &str) -> Option<String> {
-    let url = uri::normalized(url).filter(|url| !url.contains(['?', '#']))?;
-    Some(url.trim_end_matches('/').to_owned())
+    let url = uri::normalized(url).filter(|url| !url.contains('#'))?;
+    Some(url.split('?').next()?.trim_end_matches('/').to_owned())
 }
 
 /// What an MCP server's client lists are compared with.

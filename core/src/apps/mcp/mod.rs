@@ -49,8 +49,8 @@ pub(super) fn removal(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Chang
 
 fn resource(view: &View, url: &str) -> Result<String, Refusal> {
     check_address("mcp_resource", url)?;
-    let url = canonical_mcp_resource(url).filter(|url| url.len() <= MAX_MCP_RESOURCE_BYTES && !url.contains('*'));
-    let Some(url) = url else {
+    let canonical = canonical_mcp_resource(url).filter(|_| !url.contains(['?', '*']));
+    let Some(url) = canonical.filter(|url| url.len() <= MAX_MCP_RESOURCE_BYTES) else {
         let problem =
             format!("must be a URL of at most {MAX_MCP_RESOURCE_BYTES} bytes without a query, fragment or wildcard");
         return Err(Refusal::invalid("mcp_resource", problem));
