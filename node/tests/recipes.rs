@@ -230,6 +230,17 @@ fn settings_of_an_app_without_a_recipe_are_those_that_it_can_use() {
 }
 
 #[test]
+fn an_app_with_the_code_grant_keeps_its_redirect_uri() {
+    let (node, back) = (Solo::start(""), "https://wiki.example.org/callback");
+    for (id, grants, is_kept) in
+        [("web", "authorization_code,refresh_token", true), ("job", "client_credentials", false)]
+    {
+        node.tells(&["app", "add", id, back, &format!("grant_types={grants}")], "");
+        assert_eq!(node.tells(&["app", "show", id], "")["redirect_uris"] == json!([back]), is_kept, "{grants}");
+    }
+}
+
+#[test]
 fn settings_fit_the_place_of_the_server() {
     let node = Solo::start("[tokens]\nid_token_algorithms = [\"ES256\", \"RS256\"]");
     let warning = "cannot reach the issuer URL https://127.0.0.1";

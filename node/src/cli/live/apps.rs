@@ -194,11 +194,14 @@ impl Add {
         addresses: Vec<String>,
     ) -> Result<(), Failure> {
         let ways: Vec<&String> = addresses.iter().filter(|address| has_path(address)).collect();
-        if !profile.contains_key("redirect_uris") && !profile.contains_key("grant_types") {
-            if ways.is_empty() {
+        let grants = profile.get("grant_types").and_then(Value::as_array);
+        let uses_codes = grants.is_none_or(|grants| grants.contains(&json!("authorization_code")));
+        if !profile.contains_key("redirect_uris") && uses_codes {
+            if !ways.is_empty() {
+                profile.insert("redirect_uris".into(), json!(ways));
+            } else if !profile.contains_key("grant_types") {
                 return Err(self.unknown());
             }
-            profile.insert("redirect_uris".into(), json!(ways));
         }
         check_no_format(&id, self.way.as_deref())?;
         let mut values = common_values(node, reach, &addresses).await?;
