@@ -229,6 +229,14 @@ fn registration_stores_nothing_and_accepts_what_real_clients_send() {
 }
 
 #[test]
+fn a_client_name_loses_its_invisible_characters() {
+    for hidden in ['\n', '\u{61c}', '\u{200f}', '\u{202e}', '\u{2066}', '\u{feff}'] {
+        let record = McpClient::register(&json!({ "client_name": format!("A{hidden}b"), "redirect_uris": [BACK] }));
+        assert_eq!(record.expect("registered")["client_name"], "Ab", "{hidden:?}");
+    }
+}
+
+#[test]
 fn tokens_have_only_the_scopes_of_the_server() {
     let mut mcp = Mcp::new();
     for (more, scope) in [

@@ -165,6 +165,7 @@ fn is_usable(uri: &str) -> bool {
 fn name(metadata: &Value, default: &str) -> String {
     let is_hidden = |letter: &char| {
         letter.is_control()
+            || matches!(letter, '\u{61c}' | '\u{feff}')
             || matches!(letter, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}')
     };
     let shown = |name: &str| {
