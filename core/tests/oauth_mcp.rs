@@ -229,6 +229,14 @@ fn registration_stores_nothing_and_accepts_what_real_clients_send() {
 }
 
 #[test]
+fn a_client_name_loses_its_invisible_characters() {
+    for hidden in ['\n', '\u{61c}', '\u{200f}', '\u{202e}', '\u{2066}', '\u{feff}'] {
+        let record = McpClient::register(&json!({ "client_name": format!("A{hidden}b"), "redirect_uris": [BACK] }));
+        assert_eq!(record.expect("registered")["client_name"], "Ab", "{hidden:?}");
+    }
+}
+
+#[test]
 fn tokens_have_only_the_scopes_of_the_server() {
     let mut mcp = Mcp::new();
     for (more, scope) in [
@@ -253,6 +261,21 @@ fn tokens_have_only_the_scopes_of_the_server() {
         (format!("&resource={TOOLS}&scope=read"), "invalid_scope"),
     ] {
         assert_eq!(mcp.code(&query(DOCUMENT, BACK, &more)), Err(error.into()), "{more}");
+    }
+}
+
+#[test]
+fn the_query_of_a_requested_resource_is_ignored() {
+    let mut mcp = Mcp::new();
+    for suffix in ["%3Fmode%3Da", "/%3F"] {
+        let resource = format!("&resource={TOOLS}{suffix}");
+        let tokens = mcp.connect(DOCUMENT, BACK, &resource);
+        let tokens = mcp.refresh(DOCUMENT, &tokens, &resource).expect("refreshed");
+        assert_eq!(claims(&tokens.access_token)["aud"], TOOLS);
+    }
+    for resource in [format!("{TOOLS}%3Fa%23b"), format!("{TOOLS}/b%3Fa"), "https://tools.example/%3F/mcp".into()] {
+        let request = query(DOCUMENT, BACK, &format!("&resource={resource}"));
+        assert_eq!(mcp.code(&request), Err("invalid_target".into()), "{resource}");
     }
 }
 
@@ -314,6 +337,19 @@ fn only_the_user_can_send_the_browser_to_an_unverified_site() {
     mcp.edit(json!({ "for": [] }));
     let Authorization::Barred(page) = mcp.visit(&request) else { panic!("not barred") };
     assert!(matches!(mcp.visit(&page.back), Authorization::Back(_)));
+    assert_eq!((&*page.app.id, page.app.returns_to.as_deref()), ("tools", Some("agent.example")));
+}
+
+#[test]
+fn the_sign_in_page_offers_a_way_back_only_where_it_works() {
+    let (mut mcp, local) = (Mcp::new(), "http://localhost/cb");
+    let id = mcp.register(json!({ "redirect_uris": [BACK, local] })).expect("registered");
+    for (client, back) in [(DOCUMENT, BACK), (DOCUMENT, local), (&id, BACK), (&id, local), ("web", APP)] {
+        let request = query(client, back, "");
+        let Authorization::SignIn { app, .. } = mcp.ask(Authorize::new(&request, None)) else { panic!("{request}") };
+        let refusal = mcp.ask(Authorize::new(&Authorize::refusal(&request), None));
+        assert_eq!(matches!(refusal, Authorization::Back(_)), !app.is_unverified, "{request}");
+    }
 }
 
 #[test]
