@@ -168,7 +168,11 @@ async fn console_adds_each_kind_and_shows_only_what_applies() {
     }
     assert!(!portal.contains("<span>mail</span>") && !portal.contains("<span>tools</span>"), "{portal}");
     world.json("PATCH", "/api/admin/clients/wiki", Some(json!({ "for": [] }))).await.expect(200);
-    assert!(!html(&bob.get("/ui/my-apps").await.expect(200)).contains("wiki.example"));
+    let start = json!({ "client_uri": "https://crm.example/start" });
+    world.json("PATCH", "/api/admin/clients/crm", Some(start)).await.expect(200);
+    let portal = html(&bob.get("/ui/my-apps").await.expect(200));
+    assert!(!portal.contains("wiki.example"), "{portal}");
+    assert!(portal.contains("href=\"https://crm.example/start\"") && !portal.contains("/saml/crm/login"), "{portal}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

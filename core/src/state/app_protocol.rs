@@ -96,7 +96,10 @@ impl Client {
             AppProtocol::ForwardAuth => self.client_uri.clone().or_else(|| {
                 self.origins.iter().find(|origin| !origin.contains('*')).map(|origin| format!("{origin}/"))
             }),
-            AppProtocol::Saml => Some(format!("{}/saml/{}/login", issuer.trim_end_matches('/'), uri::encode(id))),
+            AppProtocol::Saml => self
+                .client_uri
+                .clone()
+                .or_else(|| Some(format!("{}/saml/{}/login", issuer.trim_end_matches('/'), uri::encode(id)))),
             AppProtocol::OpenId | AppProtocol::Ldap | AppProtocol::Mcp => None,
         }
     }

@@ -468,7 +468,8 @@ texts! {
         by_key, by_certificate, forward_auth, forward_auth_help, ldap, ldap_help, saml, saml_help, mcp, mcp_help
     }
     app_fields: AppFields {
-        origins, origins_help, home, home_help, metadata, metadata_help, metadata_file, metadata_file_help, entity_id,
+        origins, origins_help, home, home_help, saml_home_help,
+        metadata, metadata_help, metadata_file, metadata_file_help, entity_id,
         entity_id_help, acs_urls, acs_urls_help, resource, resource_help, scopes, scopes_help, groups, groups_help,
         lifetime_help, upstream, upstream_help, public_paths, public_paths_help, name_id, name_id_help, attributes,
         attributes_help, clients, clients_help, blocked, blocked_help

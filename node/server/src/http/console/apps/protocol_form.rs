@@ -73,7 +73,7 @@ impl ProtocolForm {
     pub(super) fn for_edit(text: &Texts, client: &Client) -> ProtocolForm {
         let protocol = client.protocol();
         let own = protocol_fields(protocol).iter().copied().filter(|field| !HIDDEN.contains(field));
-        let home = (protocol == AppProtocol::ForwardAuth).then_some("client_uri");
+        let home = matches!(protocol, AppProtocol::ForwardAuth | AppProtocol::Saml).then_some("client_uri");
         let identity = ["token_groups", "current_names"].into_iter();
         let identity =
             identity.filter(|field| has_field(protocol, field) && !protocol_fields(protocol).contains(field));
@@ -84,7 +84,7 @@ impl ProtocolForm {
         let schema = schema_of::<Client>();
         let input = |name: &&'static str| {
             let property = &schema["properties"][name];
-            let (label, help) = wording(text, name, property);
+            let (label, help) = wording(text, protocol, name, property);
             let (label, help) = (label.into_owned(), help.into_owned());
             Input { name, label, help, control: Control::of(property), value: shown(&profile[name]) }
         };
@@ -189,10 +189,11 @@ fn shown(value: &Value) -> String {
 }
 
 /// The label and the help text of a field. A field without its own texts gets the API's name and description.
-fn wording<'a>(texts: &'a Texts, field: &str, property: &Value) -> (Words<'a>, Words<'a>) {
+fn wording<'a>(texts: &'a Texts, protocol: AppProtocol, field: &str, property: &Value) -> (Words<'a>, Words<'a>) {
     let text = &texts.app_fields;
     match field {
         "origins" => (text.origins(), text.origins_help()),
+        "client_uri" if protocol == AppProtocol::Saml => (text.home(), text.saml_home_help()),
         "client_uri" => (text.home(), text.home_help()),
         "saml_entity_id" => (text.entity_id(), text.entity_id_help()),
         "saml_acs_urls" => (text.acs_urls(), text.acs_urls_help()),
