@@ -166,6 +166,9 @@ async fn requests_select_among_permitted_values(bob: &mut Browser<'_>) {
     let cases = [
         ("AssertionConsumerServiceIndex='7'", String::new(), "Success", "Recipient=\"https://crm.example/other\""),
         ("Destination='https://id.example/saml/crm/sso'", String::new(), "Success", ":PasswordProtectedTransport<"),
+        ("ProtocolBinding='urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Redirect'", String::new(), "Success", ""),
+        ("", policy("1.1:nameid-format:unspecified"), "Success", ":persistent\">"),
+        ("", policy("2.0:nameid-format:unspecified"), "Success", ":persistent\">"),
         ("", policy("2.0:nameid-format:transient"), "Success", ":transient\">_"),
         ("", policy("1.1:nameid-format:emailAddress"), "InvalidNameIDPolicy", ""),
         ("", class("urn:oasis:names:tc:SAML:2.0:ac:classes:Password"), "Success", ":Password<"),

@@ -106,3 +106,10 @@ fn metadata_gives_the_post_services_with_the_default_first() {
     assert_eq!(parse_metadata(&metadata(&services[..1])), Err(NoConsumerService));
     assert_eq!(parse_metadata(&(document + &" ".repeat(MAX_SAML_METADATA_BYTES))), Err(TooLarge));
 }
+
+#[test]
+fn repeated_index_in_metadata_stays_with_the_first_service() {
+    let services = [("POST", "a", "index='1'"), ("POST", "b", "index='1'"), ("POST", "c", "index='0'")];
+    let fields = parse_metadata(&metadata(&services)).expect("usable metadata");
+    assert_eq!(fields["saml_acs_indexes"], json!(["1", "2", "0"]));
+}

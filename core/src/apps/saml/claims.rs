@@ -13,6 +13,8 @@ use crate::state::{Client, View};
 pub(super) const TRANSIENT_FORMAT: &str = "urn:oasis:names:tc:SAML:2.0:nameid-format:transient";
 const PERSISTENT_FORMAT: &str = "urn:oasis:names:tc:SAML:2.0:nameid-format:persistent";
 const UNSPECIFIED_FORMAT: &str = "urn:oasis:names:tc:SAML:1.1:nameid-format:unspecified";
+/// The standard does not define this URI, but apps send it for [`UNSPECIFIED_FORMAT`].
+const UNSPECIFIED_ALIAS: &str = "urn:oasis:names:tc:SAML:2.0:nameid-format:unspecified";
 
 const SOURCES: [&str; 7] = ["sub", "username", "name", "given_name", "family_name", "email", "groups"];
 const CLAIM_PREFIX: &str = "claim:";
@@ -61,7 +63,7 @@ impl NameIdSource {
     /// request never selects another source: one user's email address could equal another's username.
     pub(super) fn format_for(self, requested: Option<&str>) -> Option<&'static str> {
         match requested {
-            None | Some(UNSPECIFIED_FORMAT) => Some(self.format()),
+            None | Some(UNSPECIFIED_FORMAT | UNSPECIFIED_ALIAS) => Some(self.format()),
             Some(other) => [self.format(), PERSISTENT_FORMAT, TRANSIENT_FORMAT].into_iter().find(|it| *it == other),
         }
     }

@@ -7,7 +7,7 @@ use crate::ask::{Context, Outcome, Question};
 use crate::state::{AppProtocol, DataKey, SamlCertificate, View};
 use crate::uri;
 
-const REDIRECT_BINDING: &str = "urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Redirect";
+pub(super) const REDIRECT_BINDING: &str = "urn:oasis:names:tc:SAML:2.0:bindings:HTTP-Redirect";
 
 /// The identity provider's URLs for one app.
 #[derive(Clone, Debug, PartialEq, Eq)]

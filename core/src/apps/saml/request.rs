@@ -1,6 +1,6 @@
 //! Validates an `AuthnRequest` (SAML Core, section 3.4.1), and reduces it to the query that the browser carries.
 
-use super::metadata::Endpoints;
+use super::metadata::{Endpoints, REDIRECT_BINDING};
 use super::profile::acs_url_at;
 use super::xml::is_representable;
 use super::{POST_BINDING, claims};
@@ -117,7 +117,9 @@ impl AcceptRequest {
             let problem = "the Destination of the SAML request is not this app's single sign-on URL";
             return Err(invalid(Some(client), problem, destination).into());
         }
-        if let Some(binding) = request.binding.as_deref().filter(|binding| *binding != POST_BINDING) {
+        // Responses never use HTTP-Redirect (SAML Profiles, section 4.1.2), but some libraries name the request's binding.
+        if let Some(binding) = request.binding.as_deref().filter(|it| ![POST_BINDING, REDIRECT_BINDING].contains(it))
+        {
             let problem = "the ProtocolBinding of the SAML request must be HTTP-POST";
             return Err(invalid(Some(client), problem, binding).into());
         }

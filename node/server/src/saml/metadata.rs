@@ -1,5 +1,7 @@
 //! Converts a service provider's metadata (SAML Metadata, section 2.4.4) into the fields of an app.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value, json};
 use symbolon_core::apps::saml::{EMAIL_FORMAT, METADATA_NAMESPACE as MD, POST_BINDING, PROTOCOL_NAMESPACE};
 use symbolon_core::config::MAX_SAML_METADATA_BYTES;
@@ -34,12 +36,22 @@ pub fn parse_metadata(text: &str) -> Result<Map<String, Value>, ParseError> {
     let mut fields = Map::new();
     fields.insert("saml_entity_id".into(), json!(entity_id));
     fields.insert("saml_acs_urls".into(), json!(urls));
-    fields.insert("saml_acs_indexes".into(), json!(indexes.unwrap_or_default()));
+    fields.insert("saml_acs_indexes".into(), json!(distinct(&indexes.unwrap_or_default())));
     let formats: Vec<&str> = provider.children(MD, "NameIDFormat").map(Element::text).collect();
     if formats == [EMAIL_FORMAT] {
         fields.insert("saml_name_id".into(), json!("email"));
     }
     Ok(fields)
+}
+
+/// Some service providers repeat an index. The first service keeps it, and each other one gets the lowest free index.
+fn distinct(indexes: &[&str]) -> Vec<String> {
+    let mut free = (0..=u16::MAX).map(|index| index.to_string()).filter(|index| !indexes.contains(&index.as_str()));
+    let mut seen = BTreeSet::new();
+    indexes
+        .iter()
+        .filter_map(|index| if seen.insert(*index) { Some((*index).to_owned()) } else { free.next() })
+        .collect()
 }
 
 fn service_provider(entity: &Element) -> Option<(&str, &Element)> {
