@@ -277,6 +277,22 @@ fn password_counts_as_the_factors_of_its_creation() {
 }
 
 #[test]
+fn why_reports_an_ldap_app_that_refuses_the_account_password() {
+    let mut cluster = cluster(1);
+    let apps = ["mail".to_owned(), "calendar".to_owned(), cluster.create_client(0)];
+    let needs = |cluster: &mut Cluster| {
+        apps.clone().map(|client| {
+            cluster.ask(0, Why { user: "eva".into(), client }).expect("the app exists").needs_app_password
+        })
+    };
+    assert_eq!(needs(&mut cluster), [false, false, false]);
+    set_rule(&mut cluster, json!({ "second_factor": "required" }));
+    assert_eq!(needs(&mut cluster), [true, false, false]);
+    add_authenticator(&mut cluster);
+    assert_eq!(needs(&mut cluster), [true, true, false]);
+}
+
+#[test]
 fn password_expires_and_expired_ones_do_not_count_against_the_limit() {
     let mut cluster = cluster(1);
     let session = sign_in(&mut cluster, 0);

@@ -48,6 +48,8 @@ pub struct Verdict {
     pub enrolment: Option<Enrolment>,
     /// Whether the user has a usable passkey, which meets an app's two-factor requirement when they sign in with it.
     pub has_passkey: bool,
+    /// Whether the app is an LDAP app that does not accept the user's account password.
+    pub needs_app_password: bool,
 }
 
 /// Takes the fields of the access rule out of the fields of an app.
@@ -186,8 +188,9 @@ impl Decision for Why {
             let (barred, lockout) = (may_use.err(), on.state.passkey_lockout(user));
             let (enrolment, has_passkey) =
                 (on.state.enrolment(user, on.now.wall), !on.state.usable_passkeys(user).is_empty());
+            let needs_app_password = on.state.needs_app_password(user, &client);
             let (user, client) = (user.to_owned(), client.clone());
-            Ok((Verdict { user, client, barred, lockout, enrolment, has_passkey }, Vec::new()))
+            Ok((Verdict { user, client, barred, lockout, enrolment, has_passkey, needs_app_password }, Vec::new()))
         };
         if let Some(user) = on.state.find_user(&self.user) {
             return verdict(&user, on.state.may_use(&user, &client));
@@ -205,14 +208,17 @@ impl Decision for Why {
 impl Verdict {
     /// Yes or no with the reason, and what would change it: a sentence or two for administrators.
     pub fn sentence(&self) -> String {
-        let Verdict { user, client, barred, lockout, enrolment, has_passkey } = self;
+        let Verdict { user, client, barred, lockout, enrolment, has_passkey, needs_app_password } = self;
         if let (Some(DenialReason::NoSecondFactor), Some(enrolment), None) = (barred, enrolment, lockout) {
             return enrolment.explain(user);
         }
         if let (None | Some(DenialReason::NoSecondFactor), Some(lockout)) = (barred, lockout) {
             return lockout.explain(user, client, barred.is_none());
         }
-        let Some(barred) = barred else { return format!("yes: {user} may use {client}") };
+        let Some(barred) = barred else {
+            let how = ", but only with an app password, which the user creates on the account page";
+            return format!("yes: {user} may use {client}{}", if *needs_app_password { how } else { "" });
+        };
         match barred {
             DenialReason::Unknown => format!("no: user {user} does not exist"),
             DenialReason::Disabled => {
@@ -245,6 +251,10 @@ impl Verdict {
                 "no: {client} is restricted to {}, and {user} is not a member; to add the user, run `symbolon group \
                  add-member GROUP {user}`",
                 groups.iter().cloned().collect::<Vec<_>>().join(", ")
+            ),
+            DenialReason::NoSecondFactor if *needs_app_password => format!(
+                "no: {client} requires two-factor authentication, and {user} has not turned it on; {user} must turn it \
+                 on and then create an app password, both on the account page"
             ),
             DenialReason::NoSecondFactor if *has_passkey => format!(
                 "no: {client} requires two-factor authentication, and {user} has not turned it on; {user} can use the \

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::known_standing;
 use crate::mutants::{self, Mutant};
-use crate::state::{AppPassword, Capability, Client, DenialReason, Sub, View};
+use crate::state::{AppPassword, AppProtocol, Capability, Client, DenialReason, Sub, View};
 use crate::time::Wall;
 
 const PREFIX: &[u8] = b"symb";
@@ -179,6 +179,15 @@ impl View {
         // The rules assume that a user who cannot sign in with one factor has presented two. An older password has not.
         let lacks_factor = !password.is_mfa && self.counts_as_two_factors(user, false);
         if lacks_factor { Err(DenialReason::NoSecondFactor) } else { Ok(()) }
+    }
+
+    /// Whether this is an LDAP app to which the user cannot bind with an account password, because they have or need a
+    /// second factor, or sign in without a password.
+    pub fn needs_app_password(&self, user: &str, client: &str) -> bool {
+        self.app_using(AppProtocol::Ldap, client).is_some()
+            && (self.asks_second_factor(user)
+                || self.credential(user).is_none() && self.has_sign_in_method(user)
+                || self.may_use_after(user, client, false) == Err(DenialReason::NoSecondFactor))
     }
 
     /// The app with this ID, if it accepts app passwords.

@@ -172,6 +172,9 @@ async fn of_user<'a>(
         (None, Some((id, app))) => match ask(console, name, id).await? {
             None => match missing_groups(view, name, id).map(|groups| groups.join(", ")) {
                 Some(groups) => (text.title(shown), (console.app.text.app_access.no_role(shown, groups), Vec::new())),
+                None if view.needs_app_password(name, id) => {
+                    (text.yes_app(shown, app), (text.needs_app_password(), Vec::new()))
+                }
                 None => (text.yes_app(shown, app), (text.may_use(), Vec::new())),
             },
             Some(barred) => (text.no_to_app(shown, app), explain(console, view, name, id, barred)),
@@ -351,6 +354,7 @@ fn explain<'a>(
         DenialReason::NoSecondFactor if view.must_enrol(name) => {
             (console.app.text.enrolment.why_required(), Vec::new())
         }
+        DenialReason::NoSecondFactor if view.needs_app_password(name, id) => (text.ldap_needs_factor(), Vec::new()),
         DenialReason::NoSecondFactor if can_use_passkey(view, name) => (text.passkey_unasked(), Vec::new()),
         DenialReason::NoSecondFactor => (text.no_second_step(), Vec::new()),
     }
