@@ -150,7 +150,8 @@ fn password_opens_one_app_for_one_user_in_any_spelling_and_only_its_hash_is_stor
     let password = create(&mut cluster, 0).password.to_string();
     cluster.run_ms(2_000);
     let letters = password.replace('-', "");
-    for typed in [password.clone(), letters.clone(), password.to_uppercase(), password.replace('-', " ") + " "] {
+    let pasted = [" ", "\u{a0}", "\u{2011}", "\u{2013}"].map(|separator| password.replace('-', separator) + " \r\n");
+    for typed in [password.clone(), letters.clone(), password.to_uppercase()].into_iter().chain(pasted) {
         assert!(is_app_password(&typed));
         assert_eq!(check(&cluster, 1, &typed).as_deref(), Ok("eva"));
     }

@@ -80,12 +80,13 @@ impl AppPasswordStatus {
 struct Letters(Zeroizing<[u8; LETTERS]>);
 
 impl Letters {
-    /// Case, hyphens and spaces are ignored, because phone keyboards change and add them.
+    /// Case, dashes and whitespace are ignored, because keyboards, editors and password files change and add them.
     fn parse(typed: &str) -> Option<Letters> {
         if typed.len() > MAX_TYPED_BYTES {
             return None;
         }
-        let mut bytes = typed.bytes().filter(|byte| !matches!(byte, b'-' | b' '));
+        let is_separator = |typed: char| typed.is_whitespace() || matches!(typed, '-' | '\u{2010}'..='\u{2015}');
+        let mut bytes = typed.split(is_separator).flat_map(str::bytes);
         let mut letters = Zeroizing::new([0; LETTERS]);
         for letter in letters.iter_mut() {
             *letter = bytes.next().map(|byte| byte.to_ascii_lowercase()).filter(|byte| ALPHABET.contains(byte))?;
