@@ -324,6 +324,7 @@ fn invalid_requests_name_their_field() {
         ("name", named("two\nlines")),
         ("name", named("phone 0")),
         ("name", named(&existing.password)),
+        ("name", named(&format!("phone:{}", *existing.password))),
         ("app", CreateAppPassword { client: openid, ..named("a") }),
         ("app", CreateAppPassword { client: "absent".into(), ..named("a") }),
         ("app", CreateAppPassword { client: "calendar".into(), ..named("a") }),
@@ -333,6 +334,7 @@ fn invalid_requests_name_their_field() {
     for (field, request) in invalid {
         assert_eq!(refused_field(&mut cluster, request), field);
     }
+    cluster.ask(0, named(&"電".repeat(40))).expect("the longest name that the form allows");
     let apps: Vec<String> = cluster.nodes[0].view.apps_for_passwords(&session).map(|(id, _)| id.into()).collect();
     assert_eq!(apps, ["mail"]);
 

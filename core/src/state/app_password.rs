@@ -13,8 +13,8 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
-/// The longest name of an app password.
-pub const MAX_APP_PASSWORD_NAME_BYTES: usize = 64;
+/// The longest name of an app password. The account page's limit of 40 characters fits in any script.
+pub const MAX_APP_PASSWORD_NAME_BYTES: usize = 160;
 /// Separates the login name from the rest of a cell's ID.
 const SEPARATOR: char = '\u{1f}';
 

@@ -82,8 +82,7 @@ impl CreateAppPassword {
             return Err(Invalid::new("nodes", problem));
         }
         let (user, name) = (&self.session.user, self.name.trim());
-        // Names are shown to administrators, so a password that was pasted by mistake must not become one.
-        if !(1..=MAX_APP_PASSWORD_NAME_BYTES).contains(&name.len()) || is_app_password(name) {
+        if !is_valid_name(name) {
             return Err(Invalid::new("name", "enter a short name, such as the device that will use the password"));
         }
         if self.lifetime.is_some_and(|lifetime| !(MIN_LIFETIME..=MAX_APP_PASSWORD_LIFETIME).contains(&lifetime)) {
@@ -100,6 +99,13 @@ impl CreateAppPassword {
         }
         Ok(())
     }
+}
+
+/// Names are shown to administrators, so a name must not contain a password that was pasted by mistake.
+fn is_valid_name(name: &str) -> bool {
+    (1..=MAX_APP_PASSWORD_NAME_BYTES).contains(&name.len())
+        && !is_app_password(name)
+        && !name.split(|char: char| char != '-' && !char.is_ascii_alphabetic()).any(is_app_password)
 }
 
 fn removal(user: &str, id: &str) -> Change {
@@ -122,9 +128,8 @@ impl Decision for CreateAppPassword {
 
     fn details(&self, before: &View) -> Details {
         let name = self.name.trim();
-        let is_shown = name.len() <= MAX_APP_PASSWORD_NAME_BYTES && !is_app_password(name);
         let client = before.get::<Client>(&self.client).map_or("", |_| &self.client);
-        let mut details = describe(if is_shown { name } else { "" }, client);
+        let mut details = describe(if is_valid_name(name) { name } else { "" }, client);
         details.extend(self.lifetime.map(|lifetime| ("expires_in".to_owned(), json!(lifetime.as_secs()))));
         details
     }
