@@ -74,10 +74,15 @@ async fn account_page_shows_a_password_once_and_revokes_it() {
     let account = html(&eva.get("/ui/account").await.expect(200));
     assert!(account.contains(id) && !account.contains(&password) && !account.contains("<b>phone"));
 
+    // Signing out everywhere, the password form and two-factor authentication each warn of the revocation.
+    let warnings = |page: &str| page.matches("also revokes all your app passwords").count();
+    assert_eq!(warnings(&account), 3);
+
     let revoke = format!("{CREATE}/revoke");
     signed_in(&world, "bob").await.post(&revoke, &[("revoke", id)]).await.expect(400);
     eva.post(&revoke, &[("revoke", id)]).await.expect(303);
     assert!(listed(&world, "eva").await.is_empty());
+    assert_eq!(warnings(&html(&eva.get("/ui/account").await.expect(200))), 0);
     let log = html(&world.json("GET", "/api/admin/audit?limit=1000", None).await.expect(200));
     assert!(log.contains("create_app_password") && log.contains("revoke_app_passwords") && !log.contains(&password));
 }

@@ -449,7 +449,7 @@ texts! {
     }
     app_passwords: AppPasswords {
         title, lead, name, usage(app, username), valid_since(created), valid_until(created, expires), expired,
-        suspended, revoke(name), revoke_all, revoked, not_found, ends_with_sessions, add, choose_app, device,
+        suspended, revoke(name), revoke_all, revoked, not_found, ends_with_sessions, also_revoked, add, choose_app, device,
         device_help, expiry, never, in_days(days), create, created(app), shown_once, password, typing, copy, done
     }
     app_password_events: AppPasswordEvents {
