@@ -67,6 +67,16 @@ fn commands_add_show_and_delete_each_kind_of_app() {
     let listed = String::from_utf8_lossy(&node.runs(&["app", "list"], "").stdout).into_owned();
     assert!(listed.lines().any(|line| line.starts_with("wiki") && line.contains("forward_auth")), "{listed}");
 
+    for (id, field, item) in [
+        ("wiki", "origins", "Notes.example:443/"),
+        ("wiki", "origins", "https://bücher.example"),
+        ("tools", "mcp_blocked_clients", "App.Example"),
+    ] {
+        let before = run(&format!("app show {id}"))[field].clone();
+        assert_ne!(run(&format!("app set {id} {field}+={item}"))[field], before, "{item}");
+        assert_eq!(run(&format!("app set {id} {field}-={item}"))[field], before, "{item}");
+    }
+
     let url = serve_once(200, metadata("https://crm.example/acs2"));
     assert_eq!(
         run(&format!("app set crm saml_metadata={url}"))["saml_acs_urls"],

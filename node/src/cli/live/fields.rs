@@ -3,6 +3,7 @@
 
 use serde_json::{Map, Value, json};
 use symbolon_core::characters::{Suspect, explain_name};
+use symbolon_core::state::normalized_origin;
 
 use super::reach::RemoteNode;
 use crate::cli::Failure;
@@ -232,7 +233,10 @@ impl Fields {
         }
         let mut list = values_of(list);
         match how {
-            How::Take => list.retain(|value| !values.contains(value)),
+            How::Take => {
+                let stored: Vec<Value> = values.iter().filter_map(|value| stored_form(name, value)).collect();
+                list.retain(|value| !values.contains(value) && !stored.contains(value));
+            }
             How::Add | How::Put => {
                 let new: Vec<Value> = values.iter().filter(|value| !list.contains(value)).cloned().collect();
                 list.extend(new);
@@ -250,6 +254,16 @@ impl Fields {
             false if self.properties.contains_key("email") => "email=eva@example.org",
             false => "description=TEXT",
         }
+    }
+}
+
+/// The form in which the node stores an item of a list that it normalizes, so that `-=` accepts what `+=` accepted.
+fn stored_form(name: &str, item: &Value) -> Option<Value> {
+    let item = item.as_str()?;
+    match name {
+        "origins" => normalized_origin(item).ok().map(Value::from),
+        "mcp_clients" | "mcp_blocked_clients" if !item.contains(":/") => Some(item.to_ascii_lowercase().into()),
+        _ => None,
     }
 }
 
