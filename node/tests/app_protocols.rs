@@ -44,7 +44,7 @@ fn commands_add_show_and_delete_each_kind_of_app() {
     run("group add staff");
     run("group add-member staff bob");
     for (id, arguments, protocol, has_secret) in [
-        ("wiki", "wiki.example *.home.example protect=yes", "forward_auth", false),
+        ("wiki", "wiki.example,*.home.example protect=yes --as NGINX", "forward_auth", false),
         ("mail", "ldap=true", "ldap", true),
         ("crm", &format!("saml_metadata={file}"), "saml", false),
         ("tools", "mcp_resource=https://tools.example/mcp scope=tools", "mcp", true),
@@ -82,6 +82,7 @@ fn commands_add_show_and_delete_each_kind_of_app() {
         run(&format!("app set crm saml_metadata={url}"))["saml_acs_urls"],
         json!(["https://crm.example/acs2"])
     );
+    assert!(!node.refuses(&words("app add mail ldap=true")).contains("recipe="), "it has no recipe");
     run("app delete mail");
     assert_eq!(run("client add Mail client_id=mail ldap=true")["protocol"], "ldap");
 }
@@ -96,6 +97,8 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
         ("https://wiki.example protect=true ldap=true", "ldap"),
         ("https://wiki.example protect=true recipe=grafana", "grafana"),
         ("ldap=true pkce_optional=true", "pkce_optional"),
+        ("protocol=saml", "saml_metadata="),
+        ("https://wiki.example forward-auth=true", "protect=true"),
         ("saml_acs_urls=https://crm.example/acs", "saml_entity_id"),
         ("saml_metadata=absent.xml", "absent.xml"),
         ("saml_metadata=http://crm.invalid/metadata", "https"),

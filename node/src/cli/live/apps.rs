@@ -259,11 +259,12 @@ pub(super) async fn register(
     wait: &WaitArgs,
 ) -> Result<(ClientResponse, Applied), Failure> {
     profile.insert("client_id".into(), json!(id));
+    let recipe = if profile.contains_key("recipe") { format!(" recipe={id}") } else { String::new() };
     let endpoint = ("POST", "/api/admin/clients");
     let registered = made(node, endpoint, Some(&Value::Object(profile)), wait).await;
     let applied = registered.map_err(|failure| match failure {
         Failure::Failed(message) if is_duplicate(&message) => Failure::Failed(format!(
-            "{message}; choose a different name, for example: symbolon app add {id}-2 … recipe={id}"
+            "{message}; choose a different name, for example: symbolon app add {id}-2 …{recipe}"
         )),
         other => other,
     })?;

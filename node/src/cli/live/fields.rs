@@ -26,6 +26,8 @@ pub(super) const FOR: &str = "for";
 const EVERYBODY: &str = "*";
 /// The field whose value is one string of space-separated words (RFC 6749, section 3.3).
 const WORDS: &str = "scope";
+/// Names that users try in order to select an app's protocol.
+const PROTOCOL_WORDS: [&str; 5] = ["forward_auth", "mcp", "protocol", "proxy", "saml"];
 /// The least similarity between a typed name and the field that is suggested, from 0 to 1.
 const ALIKE: f64 = 0.8;
 
@@ -219,6 +221,10 @@ impl Fields {
         let likeness = self.properties.keys().map(|known| (strsim::jaro_winkler(&name, known), known));
         let nearest = likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= ALIKE);
         let message = match nearest {
+            _ if self.properties.contains_key("protect") && PROTOCOL_WORDS.contains(&name.as_str()) => format!(
+                "unknown field {typed}; to select a protocol, use protect=true (forward auth), ldap=true, \
+                 saml_metadata=FILE or mcp_resource=URL"
+            ),
             Some((_, known)) => format!("unknown field {typed}; did you mean {known}?"),
             None => format!("unknown field {typed}; --help lists all fields"),
         };

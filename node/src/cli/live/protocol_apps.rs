@@ -48,7 +48,10 @@ pub(super) async fn add(
     if let Some(format) = &command.way {
         protocols::format_named(setup(protocol)?, format).map_err(Failure::Usage)?;
     }
-    let addresses = addresses.iter().map(|address| protocols::address(address)).collect::<Result<_, _>>();
+    // Other URLs may contain commas, but an origin cannot.
+    let is_separator = |char: char| char == ',' && protocol == AppProtocol::ForwardAuth;
+    let addresses = addresses.iter().flat_map(|list| list.split(is_separator)).filter(|one| !one.is_empty());
+    let addresses = addresses.map(protocols::address).collect::<Result<_, _>>();
     let addresses = addresses.map_err(Failure::Usage)?;
     import_metadata(&mut fields).await?;
     let id = fields.remove("client_id").and_then(|id| id.as_str().map(str::to_owned));
@@ -149,10 +152,11 @@ fn setup(protocol: AppProtocol) -> Result<&'static dyn ProtocolSetup, Failure> {
 pub(super) async fn import_metadata(fields: &mut Map<String, Value>) -> Result<(), Failure> {
     let Some(source) = fields.remove(METADATA_FIELD) else { return Ok(()) };
     let source = source.as_str().unwrap_or_default();
-    let document = match source.split_once("://") {
+    let scheme = source.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
+    let document = match scheme.as_deref() {
         _ if source.is_empty() => Err("specify a file or an https URL".to_owned()),
-        Some(("https", _)) => download(source).await,
-        Some(("http", _)) if is_on_this_machine(source) => download(source).await,
+        Some("https") => download(source).await,
+        Some("http") if is_on_this_machine(source) => download(source).await,
         // The document decides where assertions are sent, so it must not be open to tampering.
         Some(_) => Err("the URL must use https; otherwise, download the file and pass its path".to_owned()),
         None => read(source),

@@ -137,7 +137,7 @@ impl<'a> Connection<'a> {
 /// A message that lists the available formats.
 pub fn format_named(setup: &dyn ProtocolSetup, name: &str) -> Result<&'static str, String> {
     let names = || setup.formats().iter().map(|format| format.name);
-    names().find(|known| *known == name).ok_or_else(|| {
+    names().find(|known| known.eq_ignore_ascii_case(name)).ok_or_else(|| {
         let known = Vec::from_iter(names()).join(", ");
         format!("the settings of this app are not available as {name}; available formats: {known}")
     })
