@@ -200,6 +200,9 @@ async fn console_and_api_change_only_the_edited_fields() {
     let fields = ["client_name", "origins", "current_names", "token_groups"].map(|name| client[name].clone());
     assert_eq!(fields, [json!("Notes"), json!(["https://notes.example"]), json!(true), json!([])]);
 
+    let log = html(&alice.get("/ui/audit").await.expect(200));
+    assert!(log.contains("Site URLs") && !log.contains("origins"), "fields have the form's labels: {log}");
+
     let refused = html(&alice.post("/ui/apps/wiki", &[("name", "Kept"), ("origins", "ftp://a")]).await.expect(400));
     assert!(refused.contains("aria-invalid=\"true\"") && refused.contains(">ftp://a<"), "{refused}");
     assert!(refused.contains("value=\"Kept\""), "{refused}");

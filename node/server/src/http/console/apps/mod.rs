@@ -43,6 +43,7 @@ use crate::recipes::wanted::of_suffix;
 pub(super) use self::of_group::{NamedApp, OfGroup};
 pub(super) use self::of_person::{UsableApps, closed_to};
 pub(in crate::http) use self::people::Uses;
+pub(super) use self::protocol_form::field_texts;
 pub(super) use self::start::{is_loopback, start_of};
 
 /// Apps on one page.

@@ -190,8 +190,14 @@ fn shown(value: &Value) -> String {
 
 /// The label and the help text of a field. A field without its own texts gets the API's name and description.
 fn wording<'a>(texts: &'a Texts, field: &str, property: &Value) -> (Words<'a>, Words<'a>) {
+    let description = property["description"].as_str().unwrap_or_default();
+    field_texts(texts, field).unwrap_or_else(|| (Words::of(field), Words::with_code(description)))
+}
+
+/// The label and the help text of a field, if it has its own.
+pub(in crate::http::console) fn field_texts<'a>(texts: &'a Texts, field: &str) -> Option<(Words<'a>, Words<'a>)> {
     let text = &texts.app_fields;
-    match field {
+    Some(match field {
         "origins" => (text.origins(), text.origins_help()),
         "client_uri" => (text.home(), text.home_help()),
         "saml_entity_id" => (text.entity_id(), text.entity_id_help()),
@@ -207,6 +213,6 @@ fn wording<'a>(texts: &'a Texts, field: &str, property: &Value) -> (Words<'a>, W
         "saml_attributes" => (text.attributes(), text.attributes_help()),
         "mcp_clients" => (text.clients(), text.clients_help()),
         "mcp_blocked_clients" => (text.blocked(), text.blocked_help()),
-        _ => (Words::of(field), Words::with_code(property["description"].as_str().unwrap_or_default())),
-    }
+        _ => return None,
+    })
 }

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::{Deed, Teller};
+use crate::http::console::apps::field_texts;
 use crate::i18n::Words;
 
 /// The prefixes, in audit lines, of the collections that control who may use an app.
@@ -91,7 +92,7 @@ impl Teller<'_> {
             "access_token_ttl_s" => page.life(),
             "access_token_claims" => page.token_claims(),
             "current_names" => self.text.rename.current_names(),
-            other => Words::of(other),
+            other => field_texts(self.text, other).map_or_else(|| Words::of(other), |(label, _)| label),
         };
         label.into_owned()
     }
