@@ -150,7 +150,8 @@ fn password_opens_one_app_for_one_user_in_any_spelling_and_only_its_hash_is_stor
     let password = create(&mut cluster, 0).password.to_string();
     cluster.run_ms(2_000);
     let letters = password.replace('-', "");
-    for typed in [password.clone(), letters.clone(), password.to_uppercase(), password.replace('-', " ") + " "] {
+    let pasted = [" ", "\u{a0}", "\u{2011}", "\u{2013}"].map(|separator| password.replace('-', separator) + " \r\n");
+    for typed in [password.clone(), letters.clone(), password.to_uppercase()].into_iter().chain(pasted) {
         assert!(is_app_password(&typed));
         assert_eq!(check(&cluster, 1, &typed).as_deref(), Ok("eva"));
     }
@@ -277,6 +278,22 @@ fn password_counts_as_the_factors_of_its_creation() {
 }
 
 #[test]
+fn why_reports_an_ldap_app_that_refuses_the_account_password() {
+    let mut cluster = cluster(1);
+    let apps = ["mail".to_owned(), "calendar".to_owned(), cluster.create_client(0)];
+    let needs = |cluster: &mut Cluster| {
+        apps.clone().map(|client| {
+            cluster.ask(0, Why { user: "eva".into(), client }).expect("the app exists").needs_app_password
+        })
+    };
+    assert_eq!(needs(&mut cluster), [false, false, false]);
+    set_rule(&mut cluster, json!({ "second_factor": "required" }));
+    assert_eq!(needs(&mut cluster), [true, false, false]);
+    add_authenticator(&mut cluster);
+    assert_eq!(needs(&mut cluster), [true, true, false]);
+}
+
+#[test]
 fn password_expires_and_expired_ones_do_not_count_against_the_limit() {
     let mut cluster = cluster(1);
     let session = sign_in(&mut cluster, 0);
@@ -307,6 +324,7 @@ fn invalid_requests_name_their_field() {
         ("name", named("two\nlines")),
         ("name", named("phone 0")),
         ("name", named(&existing.password)),
+        ("name", named(&format!("phone:{}", *existing.password))),
         ("app", CreateAppPassword { client: openid, ..named("a") }),
         ("app", CreateAppPassword { client: "absent".into(), ..named("a") }),
         ("app", CreateAppPassword { client: "calendar".into(), ..named("a") }),
@@ -316,6 +334,7 @@ fn invalid_requests_name_their_field() {
     for (field, request) in invalid {
         assert_eq!(refused_field(&mut cluster, request), field);
     }
+    cluster.ask(0, named(&"電".repeat(40))).expect("the longest name that the form allows");
     let apps: Vec<String> = cluster.nodes[0].view.apps_for_passwords(&session).map(|(id, _)| id.into()).collect();
     assert_eq!(apps, ["mail"]);
 

@@ -44,7 +44,7 @@ fn commands_add_show_and_delete_each_kind_of_app() {
     run("group add staff");
     run("group add-member staff bob");
     for (id, arguments, protocol, has_secret) in [
-        ("wiki", "wiki.example *.home.example protect=yes", "forward_auth", false),
+        ("wiki", "wiki.example,*.home.example protect=yes --as NGINX", "forward_auth", false),
         ("mail", "ldap=true", "ldap", true),
         ("crm", &format!("saml_metadata={file}"), "saml", false),
         ("tools", "mcp_resource=https://tools.example/mcp scope=tools", "mcp", true),
@@ -67,11 +67,22 @@ fn commands_add_show_and_delete_each_kind_of_app() {
     let listed = String::from_utf8_lossy(&node.runs(&["app", "list"], "").stdout).into_owned();
     assert!(listed.lines().any(|line| line.starts_with("wiki") && line.contains("forward_auth")), "{listed}");
 
+    for (id, field, item) in [
+        ("wiki", "origins", "Notes.example:443/"),
+        ("wiki", "origins", "https://bücher.example"),
+        ("tools", "mcp_blocked_clients", "App.Example"),
+    ] {
+        let before = run(&format!("app show {id}"))[field].clone();
+        assert_ne!(run(&format!("app set {id} {field}+={item}"))[field], before, "{item}");
+        assert_eq!(run(&format!("app set {id} {field}-={item}"))[field], before, "{item}");
+    }
+
     let url = serve_once(200, metadata("https://crm.example/acs2"));
     assert_eq!(
         run(&format!("app set crm saml_metadata={url}"))["saml_acs_urls"],
         json!(["https://crm.example/acs2"])
     );
+    assert!(!node.refuses(&words("app add mail ldap=true")).contains("recipe="), "it has no recipe");
     run("app delete mail");
     assert_eq!(run("client add Mail client_id=mail ldap=true")["protocol"], "ldap");
 }
@@ -86,6 +97,8 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
         ("https://wiki.example protect=true ldap=true", "ldap"),
         ("https://wiki.example protect=true recipe=grafana", "grafana"),
         ("ldap=true pkce_optional=true", "pkce_optional"),
+        ("protocol=saml", "saml_metadata="),
+        ("https://wiki.example forward-auth=true", "protect=true"),
         ("saml_acs_urls=https://crm.example/acs", "saml_entity_id"),
         ("saml_metadata=absent.xml", "absent.xml"),
         ("saml_metadata=http://crm.invalid/metadata", "https"),
@@ -190,6 +203,9 @@ async fn console_and_api_change_only_the_edited_fields() {
     let mut client = stored(&world, "wiki").await;
     let fields = ["client_name", "origins", "current_names", "token_groups"].map(|name| client[name].clone());
     assert_eq!(fields, [json!("Notes"), json!(["https://notes.example"]), json!(true), json!([])]);
+
+    let log = html(&alice.get("/ui/audit").await.expect(200));
+    assert!(log.contains("Site URLs") && !log.contains("origins"), "fields have the form's labels: {log}");
 
     let refused = html(&alice.post("/ui/apps/wiki", &[("name", "Kept"), ("origins", "ftp://a")]).await.expect(400));
     assert!(refused.contains("aria-invalid=\"true\"") && refused.contains(">ftp://a<"), "{refused}");

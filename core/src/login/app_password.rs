@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::known_standing;
 use crate::mutants::{self, Mutant};
-use crate::state::{AppPassword, Capability, Client, DenialReason, Sub, View};
+use crate::state::{AppPassword, AppProtocol, Capability, Client, DenialReason, Sub, View};
 use crate::time::Wall;
 
 const PREFIX: &[u8] = b"symb";
@@ -80,12 +80,13 @@ impl AppPasswordStatus {
 struct Letters(Zeroizing<[u8; LETTERS]>);
 
 impl Letters {
-    /// Case, hyphens and spaces are ignored, because phone keyboards change and add them.
+    /// Case, dashes and whitespace are ignored, because keyboards, editors and password files change and add them.
     fn parse(typed: &str) -> Option<Letters> {
         if typed.len() > MAX_TYPED_BYTES {
             return None;
         }
-        let mut bytes = typed.bytes().filter(|byte| !matches!(byte, b'-' | b' '));
+        let is_separator = |typed: char| typed.is_whitespace() || matches!(typed, '-' | '\u{2010}'..='\u{2015}');
+        let mut bytes = typed.split(is_separator).flat_map(str::bytes);
         let mut letters = Zeroizing::new([0; LETTERS]);
         for letter in letters.iter_mut() {
             *letter = bytes.next().map(|byte| byte.to_ascii_lowercase()).filter(|byte| ALPHABET.contains(byte))?;
@@ -179,6 +180,15 @@ impl View {
         // The rules assume that a user who cannot sign in with one factor has presented two. An older password has not.
         let lacks_factor = !password.is_mfa && self.counts_as_two_factors(user, false);
         if lacks_factor { Err(DenialReason::NoSecondFactor) } else { Ok(()) }
+    }
+
+    /// Whether this is an LDAP app to which the user cannot bind with an account password, because they have or need a
+    /// second factor, or sign in without a password.
+    pub fn needs_app_password(&self, user: &str, client: &str) -> bool {
+        self.app_using(AppProtocol::Ldap, client).is_some()
+            && (self.asks_second_factor(user)
+                || self.credential(user).is_none() && self.has_sign_in_method(user)
+                || self.may_use_after(user, client, false) == Err(DenialReason::NoSecondFactor))
     }
 
     /// The app with this ID, if it accepts app passwords.

@@ -296,7 +296,7 @@ texts! {
         change_app, kept_out, kept_out_by(who, date), let_in, unreadable, no_second_step, passkey_unasked, newcomer, unknown,
         ended, directory_silent, yes_but(name), closed_apps(apps), else_forgotten,
         unverified_address(address, user), verify_address, unusable_passkeys, unusable_second_factor(count),
-        no_factor_left
+        no_factor_left, needs_app_password, ldap_needs_factor
     }
     helping: Helping {
         let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
@@ -449,7 +449,7 @@ texts! {
     }
     app_passwords: AppPasswords {
         title, lead, name, usage(app, username), valid_since(created), valid_until(created, expires), expired,
-        suspended, revoke(name), revoke_all, revoked, not_found, ends_with_sessions, add, choose_app, device,
+        suspended, revoke(name), revoke_all, revoked, not_found, ends_with_sessions, also_revoked, add, choose_app, device,
         device_help, expiry, never, in_days(days), create, created(app), shown_once, password, typing, copy, done
     }
     app_password_events: AppPasswordEvents {

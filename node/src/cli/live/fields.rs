@@ -3,6 +3,7 @@
 
 use serde_json::{Map, Value, json};
 use symbolon_core::characters::{Suspect, explain_name};
+use symbolon_core::state::normalized_origin;
 
 use super::reach::RemoteNode;
 use crate::cli::Failure;
@@ -25,6 +26,8 @@ pub(super) const FOR: &str = "for";
 const EVERYBODY: &str = "*";
 /// The field whose value is one string of space-separated words (RFC 6749, section 3.3).
 const WORDS: &str = "scope";
+/// Names that users try in order to select an app's protocol.
+const PROTOCOL_WORDS: [&str; 5] = ["forward_auth", "mcp", "protocol", "proxy", "saml"];
 /// The least similarity between a typed name and the field that is suggested, from 0 to 1.
 const ALIKE: f64 = 0.8;
 
@@ -218,6 +221,10 @@ impl Fields {
         let likeness = self.properties.keys().map(|known| (strsim::jaro_winkler(&name, known), known));
         let nearest = likeness.max_by(|(a, _), (b, _)| a.total_cmp(b)).filter(|(alike, _)| *alike >= ALIKE);
         let message = match nearest {
+            _ if self.properties.contains_key("protect") && PROTOCOL_WORDS.contains(&name.as_str()) => format!(
+                "unknown field {typed}; to select a protocol, use protect=true (forward auth), ldap=true, \
+                 saml_metadata=FILE or mcp_resource=URL"
+            ),
             Some((_, known)) => format!("unknown field {typed}; did you mean {known}?"),
             None => format!("unknown field {typed}; --help lists all fields"),
         };
@@ -232,7 +239,10 @@ impl Fields {
         }
         let mut list = values_of(list);
         match how {
-            How::Take => list.retain(|value| !values.contains(value)),
+            How::Take => {
+                let stored: Vec<Value> = values.iter().filter_map(|value| stored_form(name, value)).collect();
+                list.retain(|value| !values.contains(value) && !stored.contains(value));
+            }
             How::Add | How::Put => {
                 let new: Vec<Value> = values.iter().filter(|value| !list.contains(value)).cloned().collect();
                 list.extend(new);
@@ -250,6 +260,16 @@ impl Fields {
             false if self.properties.contains_key("email") => "email=eva@example.org",
             false => "description=TEXT",
         }
+    }
+}
+
+/// The form in which the node stores an item of a list that it normalizes, so that `-=` accepts what `+=` accepted.
+fn stored_form(name: &str, item: &Value) -> Option<Value> {
+    let item = item.as_str()?;
+    match name {
+        "origins" => normalized_origin(item).ok().map(Value::from),
+        "mcp_clients" | "mcp_blocked_clients" if !item.contains(":/") => Some(item.to_ascii_lowercase().into()),
+        _ => None,
     }
 }
 
