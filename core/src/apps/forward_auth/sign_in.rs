@@ -38,7 +38,7 @@ pub enum CallbackResult {
     Failed(SiteOrigin),
 }
 
-/// Adds an app to the user's list of sessions, and so writes the audit entry of the sign-in.
+/// Adds an app to the user's list of sessions. Changes to that list are not audited.
 #[derive(Debug)]
 pub struct ListSite {
     app: String,
@@ -113,6 +113,11 @@ impl ListSite {
     /// The key of the user who signed in.
     pub fn user(&self) -> &str {
         &self.admitted.session.user
+    }
+
+    /// The ID of the user's session.
+    pub fn sid(&self) -> [u8; 16] {
+        self.admitted.session.sid
     }
 }
 

@@ -14,6 +14,7 @@ use symbolon_core::ask::{Actor, Context, Known, Outcome, Question};
 use symbolon_core::login::{AppPasswordDenial, LogIn};
 use symbolon_core::oauth::Authorize;
 use symbolon_core::state::{AppProtocol, Client, View};
+use symbolon_core::time::Tick;
 
 use super::response;
 use crate::http::App;
@@ -27,13 +28,18 @@ pub(in crate::http) struct Checks {
     /// The weak reference keeps another view from getting the same address.
     admissions: ArcSwap<(Weak<View>, Admissions)>,
     counters: [OnceLock<Counter>; CheckResult::NAMES.len()],
-    /// Limits entries by their kind, app and user.
+    /// Limits entries by their kind, app, and user or session.
     entries: Limiter<(&'static str, String, String)>,
 }
 
 impl Checks {
     pub(in crate::http) fn new(key: LimitKey) -> Checks {
         Checks { admissions: ArcSwap::default(), counters: Default::default(), entries: Limiter::new(1, key) }
+    }
+
+    /// Whether an entry of this kind may be written now.
+    pub(super) fn is_due(&self, kind: &'static str, id: &str, about: &str, now: Tick) -> bool {
+        self.entries.allows((kind, id.to_owned(), about.to_owned()), REPEAT_MS, now)
     }
 
     /// The admissions of exactly this view.
@@ -93,9 +99,7 @@ fn record(app: &App, request: &Parts, id: &str, verdict: &Verdict) {
     let result = verdict.result();
     let counter = || app.meters.count("symbolon_forward_auth_checks_total", [("result", result.name())]);
     app.checks.counters[result as usize].get_or_init(counter).increment(1);
-    let is_due = |kind, user: &str| {
-        app.checks.entries.allows((kind, id.to_owned(), user.to_owned()), REPEAT_MS, app.clock.now().tick)
-    };
+    let is_due = |kind, user: &str| app.checks.is_due(kind, id, user, app.clock.now().tick);
     if let Verdict::Session(user) | Verdict::AppPassword(user, _) = verdict
         && user.lacks_groups
         && is_due("groups", "")

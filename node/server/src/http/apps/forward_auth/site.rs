@@ -10,7 +10,7 @@ use symbolon_core::admin::EndSession;
 use symbolon_core::apps::forward_auth::{
     Callback, CallbackResult, CheckResult, ListSite, SignOutAtSite, SiteSignOut,
 };
-use symbolon_core::ask::Actor;
+use symbolon_core::ask::{Actor, Question};
 use symbolon_core::oauth::Form;
 use symbolon_core::state::{Client, SiteOrigin};
 use symbolon_core::uri;
@@ -35,6 +35,7 @@ pub(super) async fn callback(
         Ok(CallbackResult::Continue { location, cookies, listing }) => {
             if let Some(listing) = listing {
                 count(crate::telemetry::OK);
+                audit(&app, &listing);
                 list(&app, *listing);
             }
             redirect(&location, cookies)
@@ -44,6 +45,14 @@ pub(super) async fn callback(
             redirect(&at_issuer(&app, &format!("/ui/sign-in/expired?site={}", uri::encode(site.as_str()))), [])
         }
         Err(result) => refusal(result),
+    }
+}
+
+/// A client can repeat a callback while its code is valid, so a session's entries for an app are rate-limited.
+fn audit(app: &App, listing: &ListSite) {
+    let (id, session) = (listing.subject(), format!("{:032x}", u128::from_be_bytes(listing.sid())));
+    if app.checks.is_due(ListSite::NAME, &id, &session, app.clock.now().tick) {
+        app.note(&Actor::User(listing.user().to_owned()), ListSite::NAME, id);
     }
 }
 
