@@ -190,15 +190,18 @@ fn shown(value: &Value) -> String {
 
 /// The label and the help text of a field. A field without its own texts gets the API's name and description.
 fn wording<'a>(texts: &'a Texts, protocol: AppProtocol, field: &str, property: &Value) -> (Words<'a>, Words<'a>) {
+    if protocol == AppProtocol::Saml && field == "client_uri" {
+        return (texts.app_fields.home(), texts.app_fields.saml_home_help());
+    }
     let description = property["description"].as_str().unwrap_or_default();
     field_texts(texts, field).unwrap_or_else(|| (Words::of(field), Words::with_code(description)))
 }
+
 /// The label and the help text of a field, if it has its own.
 pub(in crate::http::console) fn field_texts<'a>(texts: &'a Texts, field: &str) -> Option<(Words<'a>, Words<'a>)> {
     let text = &texts.app_fields;
     Some(match field {
         "origins" => (text.origins(), text.origins_help()),
-        "client_uri" if protocol == AppProtocol::Saml => (text.home(), text.saml_home_help()),
         "client_uri" => (text.home(), text.home_help()),
         "saml_entity_id" => (text.entity_id(), text.entity_id_help()),
         "saml_acs_urls" => (text.acs_urls(), text.acs_urls_help()),
