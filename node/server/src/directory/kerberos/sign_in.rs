@@ -95,7 +95,7 @@ impl Acceptor for ChildAcceptor {
     }
 }
 
-async fn run_child(keytab: &Path, token: &[u8]) -> io::Result<Result<VerifiedTicket, String>> {
+fn child_command(keytab: &Path) -> io::Result<Command> {
     // Unlike the binary's path, this link still works after a package upgrade has replaced the file.
     let own = Path::new("/proc/self/exe");
     let mut command = Command::new(if own.exists() { own.to_owned() } else { std::env::current_exe()? });
@@ -104,8 +104,14 @@ async fn run_child(keytab: &Path, token: &[u8]) -> io::Result<Result<VerifiedTic
     command.arg(VERIFY_ARGUMENT).env_clear().env("KRB5_KTNAME", name);
     // The library's replay cache covers only one host, and needs a writable directory.
     command.env("KRB5RCACHETYPE", "none").env("KRB5RCACHENAME", "none:");
+    // The library resolves this machine's hostname, which does not affect the result. A DNS outage would exceed `TIMEOUT`.
+    command.env("RES_OPTIONS", "attempts:0");
     command.envs(INHERITED.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+    Ok(command)
+}
+
+async fn run_child(keytab: &Path, token: &[u8]) -> io::Result<Result<VerifiedTicket, String>> {
+    let mut child = child_command(keytab)?.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
     if let Some(mut input) = child.stdin.take() {
         input.write_all(token).await?;
     }
@@ -129,4 +135,20 @@ pub fn verify_standard_input() -> ExitCode {
         io::stdout().flush()
     });
     if printed.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn child_needs_neither_dns_nor_a_replay_cache() {
+        let command = child_command(Path::new("/etc/http.keytab")).expect("the binary's path");
+        for (name, expected) in
+            [("KRB5_KTNAME", "FILE:/etc/http.keytab"), ("KRB5RCACHETYPE", "none"), ("RES_OPTIONS", "attempts:0")]
+        {
+            let value = command.as_std().get_envs().find(|(own, _)| *own == name).and_then(|(_, value)| value);
+            assert_eq!(value.and_then(|value| value.to_str()), Some(expected), "{name}");
+        }
+    }
 }
