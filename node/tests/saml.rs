@@ -170,6 +170,7 @@ async fn requests_select_among_permitted_values(bob: &mut Browser<'_>) {
         ("", policy("1.1:nameid-format:emailAddress"), "InvalidNameIDPolicy", ""),
         ("", class("urn:oasis:names:tc:SAML:2.0:ac:classes:Password"), "Success", ":Password<"),
         ("", class("https://refeds.org/profile/mfa"), "NoAuthnContext", ""),
+        ("", class("urn:oasis:names:tc:SAML:2.0:ac:classes:Kerberos"), "NoAuthnContext", ""),
         ("", class("urn:unknown"), "NoAuthnContext", ""),
         ("ForceAuthn='true' IsPassive='true'", String::new(), "NoPassive", ""),
     ];

@@ -24,6 +24,8 @@ const PASSWORD: [&str; 2] = [
     "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport",
     "urn:oasis:names:tc:SAML:2.0:ac:classes:Password",
 ];
+const KERBEROS: [&str; 2] =
+    ["urn:oasis:names:tc:SAML:2.0:ac:classes:Kerberos", "urn:federation:authentication:windows"];
 const UNSPECIFIED_CONTEXT: &str = "urn:oasis:names:tc:SAML:2.0:ac:classes:unspecified";
 
 /// The value that identifies users to an app.
@@ -142,7 +144,7 @@ pub(super) fn attributes<'a>(
 
 /// The authentication context classes that a request can ask for.
 pub(super) fn context_classes() -> impl Iterator<Item = &'static str> {
-    MULTI_FACTOR.into_iter().chain(PASSWORD).chain([UNSPECIFIED_CONTEXT])
+    MULTI_FACTOR.into_iter().chain(PASSWORD).chain(KERBEROS).chain([UNSPECIFIED_CONTEXT])
 }
 
 /// The class that describes a session, preferably one of the `requested` ones; `None` if the request cannot be met.
@@ -150,10 +152,11 @@ pub(super) fn context_classes() -> impl Iterator<Item = &'static str> {
 /// Many libraries request a password by default. That is treated as a minimum, or else users with a passkey or an
 /// upstream account could never sign in.
 pub(super) fn context_class(session: &Session, requested: &[&str]) -> Option<&'static str> {
-    let has_password = session.amr.iter().any(|method| method == amr::PASSWORD);
+    let has_used = |wanted: &str| session.amr.iter().any(|method| method == wanted);
     let applies = |class: &&str| match *class {
         class if MULTI_FACTOR.contains(&class) => session.is_mfa(),
-        class if PASSWORD.contains(&class) => has_password,
+        class if PASSWORD.contains(&class) => has_used(amr::PASSWORD),
+        class if KERBEROS.contains(&class) => has_used(amr::KERBEROS),
         _ => true,
     };
     let exact = context_classes().filter(applies).find(|class| requested.contains(class));
