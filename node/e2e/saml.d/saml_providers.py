@@ -2,6 +2,7 @@
 
 import html
 import json
+import logging
 import os
 import runpy
 import socket
@@ -131,6 +132,8 @@ class Pysaml2(Library):
     BINDING = "urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST"
 
     def configure(self, settings: dict[str, str]) -> None:
+        # The library logs an error for each certificate that does not match during a rollover.
+        logging.getLogger("saml2").setLevel(logging.CRITICAL)
         for place, text in settings.items():
             (self.folder / place).write_text(text)
         # The configuration names the metadata by a relative path.

@@ -1,17 +1,23 @@
 """The cluster and the steps of the SAML suite."""
 
+import base64
 import itertools
+import json
 import os
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Self
+from urllib.parse import parse_qs
 
 from bench import BROWSER, EMAIL, PASSWORD, PATIENCE_S, free_port
+from home import run
 from pair import Balancer, Pair
 from playwright.sync_api import Browser, Page, sync_playwright
 from saml_providers import ATTRIBUTES, Mellon, Provider, Pysaml2, Python3Saml
+from saml_secrecy import check_secrecy
 
 NODES = ("n1", "n2", "n3")
 NAME = "Ève \"O'Hara\" <!--x--> & ]]> </saml:AttributeValue> &amp; 🦀"
@@ -21,6 +27,8 @@ EXPECTED = {"username": "eva", "name": NAME, "email": EMAIL, "groups": GROUP}
 
 class Trio(Pair):
     """Three nodes behind a load balancer."""
+
+    cluster_key = ""
 
     def __enter__(self) -> Self:
         self.folder = Path(tempfile.mkdtemp(prefix="trio-", dir=self.home))
@@ -39,6 +47,15 @@ class Trio(Pair):
             raise
         return self
 
+    def init(self, name: str, *arguments: str) -> None:
+        """Also keeps the cluster key, and enables recording."""
+        directory, listen = self.folder / name, f"127.0.0.1:{self.ports[name]}"
+        created = json.loads(run(self.symbolon, "--json", "init", directory, "--name", name, "--listen", listen, *arguments))
+        self.cluster_key = created["cluster_key"] or self.cluster_key
+        with (directory / "symbolon.toml").open("a") as config:
+            config.write('\n[record]\nfile = "record"\n')
+        self.serve(name)
+
 
 class Visitor:
     """Signs in to service providers, each time in a browser without cookies."""
@@ -47,20 +64,25 @@ class Visitor:
         self.browser, self.issuer = browser, issuer
 
     @contextmanager
-    def signing_in(self, url: str, user: str = "eva", javascript: bool = True) -> Iterator[Page]:
+    def opening(self, url: str, javascript: bool = True) -> Iterator[Page]:
         context = self.browser.new_context(ignore_https_errors=True, java_script_enabled=javascript)
         page = context.new_page()
         page.set_default_timeout(PATIENCE_S * 1000)
         try:
             page.goto(url, wait_until="commit")
-            page.fill("input[name=username]", user)
-            page.fill("input[name=password]", PASSWORD)
-            page.press("input[name=password]", "Enter")
             yield page
         except Exception as error:
             raise AssertionError(f"from {url}, the browser is at {page.url[:200]}: {page.content()[:2000]}") from error
         finally:
             context.close()
+
+    @contextmanager
+    def signing_in(self, url: str, user: str = "eva", javascript: bool = True) -> Iterator[Page]:
+        with self.opening(url, javascript) as page:
+            page.fill("input[name=username]", user)
+            page.fill("input[name=password]", PASSWORD)
+            page.press("input[name=password]", "Enter")
+            yield page
 
     def login_url(self, provider: Provider) -> str:
         return f"{self.issuer}/saml/{provider.name}/login"
@@ -91,9 +113,21 @@ class Visitor:
         with self.signing_in(f"{provider.origin}/", user="mallory") as page:
             page.wait_for_url(f"{self.issuer}/saml/{provider.name}/continue?**")
             assert "mallory" in page.inner_text("p.lead")
-            page.click("#refuse")
-            page.wait_for_url(f"{provider.origin}{provider.acs_path}")
-            assert page.locator("#username").count() == 0
+            expect_refusal(page, provider)
+
+    def check_cancelled(self, provider: Provider) -> None:
+        with self.opening(f"{provider.origin}/") as page:
+            expect_refusal(page, provider)
+
+
+def expect_refusal(page: Page, provider: Provider) -> None:
+    """Returns to the app without signing in to it."""
+    with page.expect_request(f"{provider.origin}{provider.acs_path}") as posted:
+        page.click("#refuse")
+    response = base64.b64decode(parse_qs(posted.value.post_data or "")["SAMLResponse"][0])
+    assert b":status:RequestDenied" in response and b"Assertion " not in response, response
+    page.wait_for_url(f"{provider.origin}{provider.acs_path}")
+    assert page.locator("#username").count() == 0
 
 
 def expect_identity(page: Page) -> None:
@@ -143,6 +177,24 @@ def roll_over(cluster: Trio, visitor: Visitor, providers: list[Provider]) -> Non
     cluster.command("saml", "delete", old, *wait)
 
 
+def recover_from_compromise(cluster: Trio, visitor: Visitor, providers: list[Provider]) -> None:
+    config = cluster.node / "symbolon.toml"
+    expel: list[str | Path] = [cluster.symbolon, "--config", config, "node", "expel", "n3", "--keep", "n2", "--compromised"]
+    cluster.programs["n3"].end()
+    printed = subprocess.run(expel, input=f"{cluster.cluster_key}\n", capture_output=True, text=True, timeout=2 * PATIENCE_S)
+    assert printed.returncode == 0, printed.stderr
+    assert {provider.name for provider in providers} <= {line.strip() for line in printed.stdout.splitlines()}, printed.stdout
+    [stolen] = cluster.command("saml", "list")
+    assert stolen["status"] == "compromised", stolen
+    new = cluster.command("saml", "create", "--wait", "all")["id"]
+    for provider in providers:
+        cluster.command("saml", "activate", provider.name, new, "--wait", "all")
+        configure(cluster, provider)
+        visitor.check(provider)
+    # This fails if an app still publishes the certificate.
+    cluster.command("saml", "delete", stolen["id"])
+
+
 def run_suite(symbolon: Path, chromium: str, home: Path) -> None:
     with ExitStack() as stack:
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="symbolon-saml-")))
@@ -161,10 +213,15 @@ def run_suite(symbolon: Path, chromium: str, home: Path) -> None:
             visitor.check(provider)
             visitor.check_without_javascript(provider)
             visitor.check_denied(provider)
-            print(f"ok   {provider.name} accepts a member's sign-ins, and another user is denied", flush=True)
+            visitor.check_cancelled(provider)
+            print(f"ok   {provider.name} accepts a member's sign-ins, but not a denied or cancelled one", flush=True)
         visitor.check_existing_session(providers[0], providers[1])
         with cluster.killed("n2"):
             roll_over(cluster, visitor, providers)
         for provider in providers:
             visitor.check(provider)
         print("ok   all three accept sign-ins after n2 has returned", flush=True)
+        check_secrecy(cluster, providers[0].name)
+        print("ok   no private key is in a node's files, its output, the API or a backup", flush=True)
+        recover_from_compromise(cluster, visitor, providers)
+        print("ok   all three accept a new certificate after `node expel --compromised`", flush=True)
