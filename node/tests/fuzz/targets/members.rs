@@ -168,15 +168,8 @@ pub fn members() -> Vec<Vec<u8>> {
         }),
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
-    values
-        .into_iter()
-        .chain(policies())
-        .chain(names())
-        .chain([app_password()])
-        .chain(saml())
-        .zip(0_u8..)
-        .map(|(value, kind)| [&[kind], &value[..]].concat())
-        .collect()
+    let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
+    values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 
 /// The values of the collections for policies, in the order of [`MEMBERS`].
