@@ -193,7 +193,12 @@ fn oauth_endpoints_refuse_other_protocols_except_introspection_by_an_mcp_server(
         let pushed = PushRequest(Presentation::new(header, Form::parse(request.as_bytes()).expect("a form")));
         assert_eq!(final_answer(world, &pushed).err().map(|error: OAuthError| error.error), REFUSED, "{id}");
         let authorized = flow.authorize(&request, true);
-        assert!(matches!(authorized, Authorization::Broken { .. }), "{id}: {authorized:?}");
+        let is_refused = match &authorized {
+            // SAML shares the sign-in pages, and continues at its own endpoint without a code.
+            Authorization::Back(to) => protocol == AppProtocol::Saml && to.starts_with("/saml/saml/continue?"),
+            other => matches!(other, Authorization::Broken { .. }),
+        };
+        assert!(is_refused, "{id}: {authorized:?}");
     }
 }
 

@@ -125,7 +125,7 @@ fn a_person_takes_back_what_an_app_may() {
     let Outcome::Done { changes, .. } = flow.world.decide(&EndSessions { user: "eva".into() }) else {
         panic!("done")
     };
-    let [Change::CutOff(_), Change::Remove(gone)] = &changes[..] else { panic!("{changes:?}") };
+    let [Change::CutOff(_), Change::Remove(gone), Change::Put(..)] = &changes[..] else { panic!("{changes:?}") };
     assert_eq!(gone, cell);
 }
 

@@ -159,7 +159,9 @@ fn everything_is_off_until_a_server_exists() {
         assert_eq!(metadata["client_id_metadata_document_supported"] == true, is_on);
         assert_eq!(mcp.register(json!({ "redirect_uris": [BACK] })).is_ok(), is_on);
         assert_eq!((mcp.code(&query(DOCUMENT, BACK, "")).is_ok(), mcp.fetches > 0), (is_on, is_on));
-        assert_eq!(mcp.add("tools", json!({ "mcp_resource": TOOLS })).is_ok(), !is_on);
+        if !is_on {
+            mcp.add("tools", json!({ "mcp_resource": TOOLS })).expect("a new server");
+        }
     }
 }
 

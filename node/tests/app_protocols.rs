@@ -37,12 +37,10 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn commands_add_show_and_delete_each_kind_of_app() {
-    let node = Solo::start("");
+    let node = Solo::with_usable_issuer();
     let run = |line: &str| node.tells(&words(line), "");
     let file = at(node.dir.path(), "sp.xml");
     std::fs::write(&file, metadata("https://crm.example/acs")).expect("our directory");
-    run("group add staff");
-    run("group add-member staff bob");
     for (id, arguments, protocol, has_secret) in [
         ("wiki", "wiki.example,*.home.example protect=yes --as NGINX", "forward_auth", false),
         ("mail", "ldap=true", "ldap", true),
@@ -89,7 +87,7 @@ fn commands_add_show_and_delete_each_kind_of_app() {
 
 #[test]
 fn app_add_refuses_unusable_input_and_selects_recipes() {
-    let node = Solo::start("");
+    let node = Solo::with_usable_issuer();
     let large = at(node.dir.path(), "large.xml");
     std::fs::write(&large, " ".repeat((1 << 20) + 1)).expect("our directory");
     for (arguments, named) in [
@@ -124,8 +122,15 @@ fn app_add_refuses_unusable_input_and_selects_recipes() {
 }
 
 async fn world() -> World {
-    let world =
-        World::of(directory(), &[("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)]).await;
+    let world = World::of(
+        directory(),
+        &[
+            ("SYMBOLON_HTTP__PLAIN", "true"),
+            ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
+            ("SYMBOLON_HTTP__ADDRESS", "http://127.0.0.1:8080"),
+        ],
+    )
+    .await;
     world.login("alice", "alice123").await.expect(200);
     world
 }

@@ -184,13 +184,13 @@ async fn changes_take_effect_with_the_next_request() {
     let mut eva = signed_in(&world).await;
     let cookie = open(&mut eva).await;
     assert_eq!(result(&world, &cookie, &[]).await, "200 session");
-    world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(200);
+    world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(204);
     assert_eq!(result(&world, &cookie, &[]).await, "403 denied");
     let redirect = proxy(&world, CHECK, &cookie, &[NAVIGATE]).await.expect(303);
     let page = html(&eva.get(after(&redirect, ISSUER)).await.expect(403));
     assert!(page.contains("Wiki") && !page.contains("id=\"refuse\""), "{page}");
     assert_eq!(audit(&world, |line| line["refused"] == "in_no_group").await, 1);
-    world.json("PUT", "/api/admin/users/eva/groups/crew", None).await.expect(200);
+    world.json("PUT", "/api/admin/users/eva/groups/crew", None).await.expect(204);
     for (factor, expected) in [(json!("required"), "403 denied"), (Value::Null, "200 session")] {
         world.json("PATCH", "/api/admin/clients/wiki", Some(json!({ "second_factor": factor }))).await.expect(200);
         assert_eq!(result(&world, &cookie, &[]).await, expected);
@@ -234,6 +234,6 @@ async fn app_password_admits_a_script_and_never_reaches_the_app() {
     assert_eq!(result(&world, "", &[("authorization", &basic(PASSWORD))]).await, "401 unauthenticated");
     let own = proxy(&world, CHECK, &open(&mut eva).await, &[("authorization", "Bearer own")]).await.expect(200);
     assert_eq!(own.header("authorization"), "Bearer own");
-    world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(200);
+    world.json("DELETE", "/api/admin/users/eva/groups/crew", None).await.expect(204);
     assert_eq!(result(&world, "", &[("authorization", &right)]).await, "401 wrong_password");
 }

@@ -66,10 +66,14 @@ fn domain() -> String {
         ("twin2", "twin", ""),
     ] {
         let more = format!(
-            "objectClass: krbPrincipalAux\ncn: U\nsn: U\nuserPassword: secret\n\
+            "cn: U\nsn: U\nuserPassword: secret\n\
              krbPrincipalName: {principal}@EXAMPLE.ORG\n{more}"
         );
-        text += &entry(&format!("uid={name},cn=users,cn=accounts,@"), "inetOrgPerson", &more);
+        text += &entry(
+            &format!("uid={name},cn=users,cn=accounts,@"),
+            "inetOrgPerson\nobjectClass: krbPrincipalAux",
+            &more,
+        );
     }
     let (host, service) = ("fqdn=id.example,cn=computers,cn=accounts,@", "cn=symbolon,cn=hbacservices,cn=hbac,@");
     text += &(entry(host, "ipaHost", "") + &entry(service, "ipaHBACService", ""));

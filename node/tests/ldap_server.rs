@@ -212,7 +212,7 @@ async fn binds_require_tls_access_and_the_dn_of_the_entry() {
     let settings = server.trusting(&rustls::version::TLS13).set_starttls(true);
     let ldap = &mut server.open(&url, settings).await.expect("StartTLS");
     let address = json!({ "email": "bob@example.org", "email_verified": true });
-    server.world.json("PATCH", "/api/admin/users/bob", Some(address)).await.expect(200);
+    server.world.json("PATCH", "/api/admin/users/bob", Some(address)).await.expect(204);
     let refused = [
         (BOB, ""),
         (SERVICE, ""),

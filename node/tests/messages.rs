@@ -73,6 +73,7 @@ const SILENT: &[&str] = &[
 /// Prefixes of literals that are not messages: headers, names within audit lines, and output of commands.
 const NO_MESSAGES: &[&str] = &[
     " out of ",
+    ", but only with an app password",
     "-----BEGIN ",
     "Active Directory",
     "Basic realm=",

@@ -201,7 +201,7 @@ fn every_recipe_is_valid_translated_and_in_the_manual() {
 
 #[test]
 fn the_command_prints_the_stored_upstream_and_public_paths() {
-    let node = Solo::start("");
+    let node = Solo::with_usable_issuer();
     let upstream = "upstream_url=http://music:4533";
     node.tells(&["app", "add", "navidrome", "https://music.example.org", upstream], "");
     let printed =

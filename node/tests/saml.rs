@@ -83,7 +83,7 @@ async fn sign_in(browser: &mut Browser<'_>, path: &str) -> Answer {
 }
 
 async fn edit(world: &World, path: &str, fields: Value) {
-    world.json("PATCH", path, Some(fields)).await.expect(200);
+    world.json("PATCH", path, Some(fields)).await.expect(if path == APP { 200 } else { 204 });
 }
 
 /// Generating RSA keys is slow, so all cases share one node.

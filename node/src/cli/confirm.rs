@@ -21,6 +21,8 @@ struct Prompt {
 fn prompt(noun: &str, verb: &str) -> Option<Prompt> {
     let (action, argument) = match (noun, verb) {
         ("app" | "client", "delete") => (format!("Delete {noun}"), Some("id")),
+        ("saml", "delete") => ("Delete SAML certificate".into(), Some("certificate")),
+        ("saml", "mark-compromised") => ("Record the compromise of SAML certificate".into(), Some("certificate")),
         (_, "delete") => (format!("Delete {}", noun.replace('-', " ")), Some("name")),
         ("user", "reset-factors") => ("Remove all second factors and passkeys of user".into(), Some("name")),
         ("settings", "remove") => ("Remove the settings section".into(), Some("section")),

@@ -17,6 +17,16 @@ pub struct Solo {
 impl Solo {
     /// Starts a node with these further lines in its configuration.
     pub fn start(lines: &str) -> Solo {
+        Solo::start_with(|text, _| format!("{text}\n{lines}\n"))
+    }
+
+    /// Starts a node whose issuer URL has its real port, instead of port 0.
+    pub fn with_usable_issuer() -> Solo {
+        Solo::start_with(|text, listen| text.replace("127.0.0.1:0", listen))
+    }
+
+    /// Starts a node after editing its configuration. `edit` also receives the node's address.
+    fn start_with(edit: impl FnOnce(&str, &str) -> String) -> Solo {
         let dir = directory();
         let (home, listen, like) = (at(dir.path(), "solo"), free_address().to_string(), at(dir.path(), "node"));
         let made = symbolon(&["init", &home, "--listen", &listen, "--like", &like]);
@@ -26,7 +36,7 @@ impl Solo {
         let mut solo = Solo { dir, process: None };
         let config = solo.config();
         let text = std::fs::read_to_string(&config).expect("init wrote it");
-        std::fs::write(&config, format!("{text}\n{lines}\n")).expect("it can be written");
+        std::fs::write(&config, edit(&text, &listen)).expect("it can be written");
         let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
         command.args(["serve", "--config", &config]).stdout(Stdio::null()).stderr(Stdio::null());
         solo.process = Some(Process(command.spawn().expect("the binary runs")));

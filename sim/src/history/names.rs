@@ -28,6 +28,7 @@ pub fn cell(key: &CellId) -> String {
         status::USERS => format!("the status of user {id}"),
         Authenticator::COLLECTION => format!("the authenticator app of user {id}"),
         RecoveryCodes::COLLECTION => format!("the recovery codes of user {id}"),
+        status::APP_PASSWORDS => format!("the app password revocations of {id}"),
         Origin::COLLECTION => format!("the identity source of user {id}"),
         Group::COLLECTION => format!("group {id}"),
         Membership::COLLECTION => {
@@ -44,6 +45,8 @@ pub fn user(key: &CellId) -> Option<&str> {
         Profile::COLLECTION | Sub::COLLECTION | Credential::COLLECTION | status::USERS => Some(&key.id),
         Origin::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
         FactorResets::COLLECTION => Some(&key.id),
+        // The other marks have a separator in their ID.
+        status::APP_PASSWORDS => Some(&*key.id).filter(|id| !id.contains(char::is_control)),
         Membership::COLLECTION => Some(Membership::parse(&key.id)?.0),
         _ => None,
     }
