@@ -40,7 +40,7 @@ fn commands_add_show_and_delete_each_kind_of_app() {
     let node = Solo::with_usable_issuer();
     let run = |line: &str| node.tells(&words(line), "");
     let file = at(node.dir.path(), "sp.xml");
-    std::fs::write(&file, metadata("https://crm.example/acs")).expect("our directory");
+    std::fs::write(&file, metadata("https://crm.example/mellon/postResponse")).expect("our directory");
     for (id, arguments, protocol, has_secret) in [
         ("wiki", "wiki.example,*.home.example protect=yes --as NGINX", "forward_auth", false),
         ("mail", "ldap=true", "ldap", true),

@@ -104,6 +104,8 @@ async fn start() -> (Slapd, World) {
     let values = json!({
         "urls": [slapd.ldaps], "ca": ca, "bind_dn": READER.0, "password": READER.1, "recheck_interval_s": 0,
         "people": format!("cn=users,cn=accounts,{BASE}"), "kerberos_realm": "EXAMPLE.ORG", "hbac_group": "web",
+        // Replacing slapd's entries changes their UUIDs.
+        "id": "uid",
     });
     configure(&world, values).await;
     (slapd, world)
@@ -160,8 +162,9 @@ async fn ticket_signs_in_only_its_own_active_directory_user_and_others_get_the_f
         assert_eq!(html(&page).contains("name=\"password\""), user.is_none(), "case {index}");
         assert_eq!(page.headers.contains_key("www-authenticate"), user.is_some(), "case {index}");
     }
-    let log = world.json("GET", "/api/admin/audit?action=login_kerberos", None).await.expect(200).json();
-    let lines = log["lines"].as_array().expect("lines");
+    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    let lines = log["lines"].as_array().expect("lines").iter();
+    let lines: Vec<&Value> = lines.filter(|line| line["action"] == "login_kerberos").collect();
     assert_eq!(lines.iter().filter(|line| line["session"].is_string()).count(), 3);
     assert_eq!(lines.iter().filter(|line| line["refused"].is_string()).count(), 11);
 
@@ -184,8 +187,10 @@ async fn ticket_is_requested_only_where_it_is_enough_and_the_user_has_not_signed
         return;
     }
     let (_slapd, world) = start().await;
-    let app =
-        json!({ "client_id": "notes", "client_name": "Notes", "redirect_uris": ["https://notes.example/back"] });
+    let app = json!({
+        "client_id": "notes", "client_name": "Notes", "redirect_uris": ["https://notes.example/back"],
+        "scope": "openid", "pkce_optional": true,
+    });
     world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
     let request = "client_id=notes&response_type=code&scope=openid&redirect_uri=https://notes.example/back";
     let mut browser = Browser::new(&world);
