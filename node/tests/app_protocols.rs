@@ -20,6 +20,7 @@ fn metadata(acs_url: &str) -> String {
 }
 
 /// Serves one response on a loopback port, and returns its URL.
+#[allow(clippy::disallowed_methods, reason = "the command blocks while it fetches the document")]
 fn serve_once(status: u16, body: String) -> String {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}/metadata", listener.local_addr().expect("an address"));
