@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::admin::{CreateGiven, DeleteClient, EditClient, Given, new_client};
 use symbolon_core::apps::forward_auth::*;
-use symbolon_core::ask::{Outcome, Question, Refusal};
+use symbolon_core::ask::{Context, Known, Outcome, Question, Refusal};
 use symbolon_core::config::{
     MAX_APP_ORIGINS, MAX_PENDING_COOKIE_BYTES, MAX_REMOTE_GROUPS_BYTES, MAX_RETURN_PATH_BYTES, SITE_CODE_TTL,
 };
@@ -216,6 +216,32 @@ fn code_expires_and_is_not_a_cookie() {
         assert_eq!(site.check("/").result(), CheckResult::SignIn);
         site.flow.world.now = site.flow.world.now.after(age);
         assert_eq!(site.finish(&query).is_some(), is_valid);
+    }
+}
+
+#[test]
+fn cached_cookie_expires_with_its_session_and_opens_no_other_site() {
+    let mut site = Site::new();
+    site.flow.world.put(&AppOrigin::id("https://other.example", "wiki"), &AppOrigin {});
+    let origins = vec![WIKI.into(), "https://other.example".into()];
+    site.flow.world.put("wiki", &Client { name: "Wiki".into(), protect: Some(true), origins, ..Client::default() });
+    let query = site.begin("/");
+    site.finish(&query).expect("a sign-in");
+    let (admissions, known, headers) = (Admissions::default(), Known::default(), site.headers("/"));
+    let year = Duration::from_secs(366 * 86_400);
+    for (host, wait, expected) in [
+        ("wiki.example", Duration::ZERO, CheckResult::Session),
+        ("wiki.example", Duration::ZERO, CheckResult::Session),
+        ("other.example", Duration::ZERO, CheckResult::SignIn),
+        ("wiki.example", year, CheckResult::SignIn),
+    ] {
+        let world = &mut site.flow.world;
+        world.now = world.now.after(wait);
+        let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
+        let sent =
+            headers.iter().map(|(name, own)| (name, if name.ends_with("-host") { host.as_bytes() } else { own }));
+        let Outcome::Done { answer, .. } = check(&on, &admissions, "wiki", sent) else { panic!("{host}") };
+        assert_eq!(answer.result(), expected, "{host}");
     }
 }
 

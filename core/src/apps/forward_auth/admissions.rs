@@ -1,33 +1,45 @@
-//! Remembers whom one view admits. A page causes dozens of checks, and evaluating the access rule and collecting the
-//! groups costs more than the rest of a check.
+//! Caches the cookies that one view admits. A page causes dozens of checks with the same cookie, and validating it
+//! costs more than the rest of a check.
 
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
 use super::identity::RemoteUser;
-use crate::login::Session;
-use crate::state::Sub;
+use crate::ask::Context;
+use crate::state::SiteOrigin;
+use crate::time::Wall;
 
-/// The most users who are remembered. Checks for further users evaluate the rule each time.
-const MAX_USERS: usize = 1024;
+/// The most cached cookies. Further ones are validated at every check.
+const MAX_COOKIES: usize = 2048;
 
-/// Results that depend only on a view, the app, the user and whether the sign-in had two factors. The owner must use
-/// each instance with one view only. Sessions are never remembered: every check decrypts and validates its cookie.
+/// The users of valid cookies, with the expiry of their sessions. Apart from that expiry, a cookie's validity depends
+/// only on the view, so the owner must use each instance with one view only.
 #[derive(Debug, Default)]
-pub struct Admissions(RwLock<BTreeMap<(Sub, bool), ByApp>>);
+pub struct Admissions(RwLock<BTreeMap<AdmissionKey, (RemoteUser, Wall)>>);
 
-type ByApp = BTreeMap<String, RemoteUser>;
+/// A hash of a cookie with its app and site. Comparing hashes reveals nothing about the cookies of other users.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct AdmissionKey([u8; 32]);
+
+impl AdmissionKey {
+    pub(super) fn of(app: &str, site: &SiteOrigin, cookie: &[u8]) -> AdmissionKey {
+        // Neither an app's ID nor an origin contains a space.
+        let parts = [app.as_bytes(), site.as_str().as_bytes(), cookie];
+        AdmissionKey(blake3::hash(&parts.join(&b' ')).into())
+    }
+}
 
 impl Admissions {
-    pub(super) fn get(&self, app: &str, session: &Session) -> Option<RemoteUser> {
-        let users = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        users.get(&(session.sub, session.is_mfa()))?.get(app).cloned()
+    pub(super) fn get(&self, on: &Context<'_>, key: &AdmissionKey) -> Option<RemoteUser> {
+        let cookies = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let (user, expires) = cookies.get(key)?;
+        (!on.state.has_expired(*expires, on.now.wall)).then(|| user.clone())
     }
 
-    pub(super) fn insert(&self, app: &str, session: &Session, user: &RemoteUser) {
-        let mut users = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        if users.len() < MAX_USERS {
-            users.entry((session.sub, session.is_mfa())).or_default().insert(app.to_owned(), user.clone());
+    pub(super) fn insert(&self, key: AdmissionKey, user: &RemoteUser, expires: Wall) {
+        let mut cookies = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        if cookies.len() < MAX_COOKIES {
+            cookies.insert(key, (user.clone(), expires));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::admissions::Admissions;
+use super::admissions::{AdmissionKey, Admissions};
 use super::cookies::{self, SiteCookie};
 use super::identity::RemoteUser;
 use super::request::{Headers, ProxyRequest};
@@ -210,18 +210,15 @@ pub(super) fn by_cookie(
     request: &ProxyRequest<'_>,
 ) -> Result<RemoteUser, Stop<SiteSessionFault>> {
     let cookie = cookies::session(request, site).ok_or(SiteSessionFault::Invalid)?;
+    let key = AdmissionKey::of(app, site, cookie);
+    if let Some(user) = admissions.get(on, &key) {
+        return Ok(user);
+    }
     let opened = SiteSession::open(on, SiteBinding { app, site, state: None }, cookie)?;
-    let user = match admissions.get(app, &opened.session) {
-        Some(user) => user,
-        None => {
-            opened.may_use(on, app)?;
-            let user =
-                RemoteUser::of(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
-            admissions.insert(app, &opened.session, &user);
-            user
-        }
-    };
+    opened.may_use(on, app)?;
+    let user = RemoteUser::of(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
     opened.check_access(on.state, app)?;
+    admissions.insert(key, &user, opened.session.expires);
     Ok(user)
 }
 
