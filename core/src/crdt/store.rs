@@ -65,6 +65,11 @@ impl<K: Ord + Clone, V: Clone> DottedStore<K, V> {
         self.cells.get(key)
     }
 
+    /// Like `get`, for a key that cannot be borrowed from `K`.
+    pub(crate) fn find(&self, key: &impl equivalent::Comparable<K>) -> Option<&Cell<V>> {
+        self.cells.get(key)
+    }
+
     /// All cells sorted by key, including empty ones.
     pub fn iter(&self) -> impl Iterator<Item = (&K, &Cell<V>)> + '_ {
         self.cells.iter()

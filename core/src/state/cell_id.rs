@@ -1,9 +1,10 @@
 //! Names of cells: a collection and an id. Nothing here says what a cell holds.
 
-use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
+
+use equivalent::{Comparable, Equivalent};
 
 use super::{Collection, Member};
 use crate::crdt::Fingerprint;
@@ -29,47 +30,19 @@ impl CellId {
     }
 }
 
-/// The name of a cell, borrowed or owned, so that a look-up in a map by [`CellId`] allocates nothing. Its order is that of
-/// [`CellId`].
-pub(super) trait CellName {
-    fn parts(&self) -> (Collection, &str);
-}
+/// A borrowed [`CellId`] with the same order, so that a lookup allocates nothing.
+pub(super) struct CellName<'a>(pub Collection, pub &'a str);
 
-impl CellName for CellId {
-    fn parts(&self) -> (Collection, &str) {
-        (self.collection, &self.id)
+impl Equivalent<CellId> for CellName<'_> {
+    fn equivalent(&self, key: &CellId) -> bool {
+        self.compare(key).is_eq()
     }
 }
 
-impl CellName for (Collection, &str) {
-    fn parts(&self) -> (Collection, &str) {
-        *self
-    }
-}
-
-impl<'a> Borrow<dyn CellName + 'a> for CellId {
-    fn borrow(&self) -> &(dyn CellName + 'a) {
-        self
-    }
-}
-
-impl PartialEq for dyn CellName + '_ {
-    fn eq(&self, other: &Self) -> bool {
-        self.parts() == other.parts()
-    }
-}
-
-impl Eq for dyn CellName + '_ {}
-
-impl PartialOrd for dyn CellName + '_ {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for dyn CellName + '_ {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.parts().cmp(&other.parts())
+impl Comparable<CellId> for CellName<'_> {
+    #[inline]
+    fn compare(&self, key: &CellId) -> Ordering {
+        self.0.cmp(&key.collection).then_with(|| self.1.cmp(&key.id))
     }
 }
 

@@ -52,7 +52,7 @@ impl fmt::Debug for TokenKey {
 
 impl View {
     pub(super) fn cell(&self, collection: Collection, id: &str) -> Option<&Cell<Value>> {
-        self.cells.get(&(collection, id) as &dyn CellName)
+        self.cells.find(&CellName(collection, id))
     }
 
     /// The winning value of a cell, without decoding it.
