@@ -3,12 +3,13 @@
 
 pub mod ahead;
 pub mod browser;
+mod ports;
 pub mod slapd;
 pub mod smtp;
 pub mod solo;
 pub mod trio;
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
@@ -34,6 +35,8 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio_rustls::TlsConnector;
+
+pub use ports::free_address;
 
 pub const PATIENCE: Duration = Duration::from_secs(30);
 pub const FORM: &str = "application/x-www-form-urlencoded";
@@ -79,12 +82,6 @@ impl Drop for Process {
         self.0.kill().ok();
         self.0.wait().ok();
     }
-}
-
-/// An address that nobody listens on.
-pub fn free_address() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("it is bound")
 }
 
 /// A pseudo-terminal: the user's end, and the program's end.
