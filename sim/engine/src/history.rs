@@ -1,11 +1,13 @@
 //! The history of a run: events in order, messages, items that spread from node to node, and the states that nodes
 //! passed through. It is plain data that belongs to no world. It is recorded only on request, and decides nothing.
 
+mod details;
 mod scribe;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+pub use details::{Details, DiskWrite, Fields, Moment, Operation, StateChange, WriteOutcome};
 pub use scribe::Scribe;
 
 /// The most entries, and the most messages, that a history keeps. Later ones are only counted.

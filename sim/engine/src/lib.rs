@@ -23,7 +23,7 @@ mod world;
 pub use chance::KeyedRng;
 pub use failure::Failure;
 pub use span::{Shift, Span};
-pub use world::{Bug, Build, Counts, Plan, Reseed, RunMode, Step, Verdict, World};
+pub use world::{Bug, Build, Counts, Inspection, Plan, Reseed, RunMode, Step, Verdict, World};
 
 // Released names. Unlike a type alias, a re-export also allows `use How::Told`.
 #[doc(hidden)]

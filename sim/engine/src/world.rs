@@ -7,7 +7,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
-use crate::history::History;
+use crate::history::{Details, History};
+use crate::report::story::{Sentence, story};
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
 pub trait World: Clone + Send + Sync {
@@ -66,6 +67,33 @@ pub trait World: Clone + Send + Sync {
 
     /// Runs a plan.
     fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict;
+
+    /// Runs a plan, and records its history and details. With `reseed`, this is the run of [`RunMode::Reseeded`].
+    ///
+    /// The default records no details, and no history of a reseeded run.
+    fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {
+        Inspection::new(self.run(plan, reseed.map_or(RunMode::WithHistory, RunMode::Reseeded)), Details::default())
+    }
+}
+
+/// A run with everything that was recorded about it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Inspection {
+    /// The result, with the history.
+    pub verdict: Verdict,
+    /// Node states, disk writes and client operations.
+    pub details: Details,
+    /// The events that led to the failure. Empty if the run passed.
+    pub story: Vec<Sentence>,
+}
+
+impl Inspection {
+    /// Combines the records of a run, and derives the story of its failure from the history.
+    pub fn new(verdict: Verdict, details: Details) -> Inspection {
+        let story = verdict.history.as_deref().map(story).unwrap_or_default();
+        Inspection { verdict, details, story }
+    }
 }
 
 /// The script of a run: nodes, network and disk conditions, and a sequence of acts. A plan can be written to a file,

@@ -12,9 +12,9 @@ use crate::fleet::{Outcome, quietly, run_one, run_plan};
 use crate::history::History;
 use crate::report::html::{self, Page};
 use crate::report::out;
-use crate::report::story::{Sentence, story};
+use crate::report::story::Sentence;
 use crate::report::timeline::{Detail, timeline};
-use crate::world::{Counts, Plan, RunMode, Verdict, World};
+use crate::world::{Counts, Inspection, Plan, RunMode, Verdict, World};
 
 /// The plan to run again, and how to report the run.
 #[derive(Args)]
@@ -52,9 +52,8 @@ impl Replay {
             return self.print_outcome(world);
         }
         let plan = self.which.plan.read(world)?;
-        let verdict = world.run(&plan, RunMode::WithHistory);
+        let Inspection { verdict, story: told, .. } = world.inspect(&plan, None);
         let history = verdict.history.as_deref().context("the run did not record a history")?;
-        let told = story(history);
         let line = self.which.plan.line(world);
         if let Some(file) = &self.html {
             std::fs::write(file, drawn(&plan, &line, history, &told)).with_context(|| file.display().to_string())?;
