@@ -10,6 +10,7 @@ pub mod cli;
 pub mod cluster;
 pub mod explain;
 mod failure;
+pub mod faults;
 pub mod fleet;
 pub mod history;
 pub mod hunt;

@@ -88,7 +88,7 @@ const ENGINE_LAYERS: Layers = &[
     &["explain", "fleet", "hunt"],
     &["shrink"],
     &["world"],
-    &["failure", "report"],
+    &["failure", "faults", "report"],
     &["agenda", "chance", "history", "panics", "span", "text"],
 ];
 
