@@ -32,11 +32,17 @@ pub struct Delivery {
 /// The key under which each decision about a message is drawn from the message's [`KeyedRng`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageKeys {
+    /// The ordinary latency.
     pub latency: u64,
+    /// Whether the message is slow.
     pub slow: u64,
+    /// The extra delay of a slow message.
     pub slow_delay: u64,
+    /// Whether the message is lost.
     pub loss: u64,
+    /// Whether the message is duplicated.
     pub duplicate: u64,
+    /// The time between the two copies.
     pub duplicate_delay: u64,
 }
 
