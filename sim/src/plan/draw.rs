@@ -1,6 +1,8 @@
 //! Draws a plan from a seed. Each family of faults is either off, or on at a drawn rate (swarm testing), so that
 //! common faults do not hide rare ones.
 
+use symbolon_engine::faults::random_split;
+
 use super::names::name;
 use super::verb::*;
 use super::{
@@ -265,21 +267,8 @@ fn restore(draw: KeyedRng, number: u64, at_ms: u64, on: u64) -> Vec<Step> {
 
 /// Splits the nodes into two groups. Sometimes one node is in both, as a bridge.
 pub(super) fn groups(chance: KeyedRng, nodes: u64) -> Vec<Vec<String>> {
-    let (near, far): (Vec<u64>, Vec<u64>) = (0..nodes).partition(|node| chance.at(*node).permille(500));
-    let mut groups: Vec<Vec<String>> = [near, far]
-        .into_iter()
-        .filter(|group| !group.is_empty())
-        .map(|group| group.into_iter().map(name).collect())
-        .collect();
-    if groups.len() == 1 {
-        let alone = groups[0].remove(0);
-        groups.push(vec![alone]);
-    }
-    if nodes > 2 && chance.at(100).permille(200) {
-        let bridge = groups[0][0].clone();
-        groups[1].push(bridge);
-    }
-    groups
+    let groups = random_split(chance, nodes as usize).into_iter();
+    groups.map(|group| group.into_iter().map(|node| name(node as u64)).collect()).collect()
 }
 
 /// Keeps two clocks from jumping by nearly the same large amount, by reversing the direction of one jump. Clocks with

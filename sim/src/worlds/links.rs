@@ -1,4 +1,4 @@
-//! Links between nodes: their faults, and the time that they need to carry large messages.
+//! The time that links between nodes need to carry large messages. Their faults are in [`symbolon_engine::faults`].
 
 use std::collections::BTreeMap;
 
@@ -6,45 +6,6 @@ use crate::plan::Weather;
 
 /// A list of directed links, each as the indices of its sender and its receiver.
 pub type Links = Vec<(usize, usize)>;
-
-/// All links from and to a node, in a run with this many nodes.
-pub fn links_of(node: usize, nodes: usize) -> Links {
-    (0..nodes).filter(|other| *other != node).flat_map(|other| [(node, other), (other, node)]).collect()
-}
-
-/// Links with faults, each with the number of its faults. A link works again when the last of them has ended.
-#[derive(Default)]
-pub struct Faulty(BTreeMap<(usize, usize), u32>);
-
-impl Faulty {
-    /// Adds one fault to each of these links.
-    pub fn add(&mut self, links: &[(usize, usize)]) {
-        links.iter().for_each(|link| *self.0.entry(*link).or_default() += 1);
-    }
-
-    /// Removes one fault from each of these links.
-    pub fn remove(&mut self, links: &[(usize, usize)]) {
-        for link in links {
-            let times = self.0.remove(link).unwrap_or(0);
-            if times > 1 {
-                self.0.insert(*link, times - 1);
-            }
-        }
-    }
-
-    pub fn clear(&mut self) {
-        self.0.clear();
-    }
-
-    pub fn has(&self, link: (usize, usize)) -> bool {
-        self.0.contains_key(&link)
-    }
-
-    /// Whether a link from or to this node has a fault.
-    pub fn touches(&self, node: usize) -> bool {
-        self.0.keys().any(|(from, to)| *from == node || *to == node)
-    }
-}
 
 /// Links of limited bandwidth, each with the time until which it is busy.
 #[derive(Default)]

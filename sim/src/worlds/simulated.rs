@@ -2,6 +2,7 @@
 //! and disks that can fail. This module runs nothing.
 
 use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use symbolon_core::ask::{Work, Worked};
@@ -18,10 +19,11 @@ use symbolon_core::state::{AppCertificates, SamlCertificate};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
+use symbolon_engine::faults::{self, Backups};
 
 use super::names::Names;
 use crate::errands;
-use crate::plan::{ClockError, KeyedRng, Plan, Verb};
+use crate::plan::{KeyedRng, Plan, Verb};
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
@@ -143,56 +145,56 @@ pub fn bytes<const N: usize>(chance: KeyedRng) -> [u8; N] {
     bytes
 }
 
-/// The clocks of a node. The wall clock may be wrong.
-#[derive(Clone, Copy, Default)]
-pub struct Clock {
-    /// The error that the plan gives the clock from the beginning.
-    error: ClockError,
-    /// How far a fault has stepped the wall clock.
-    pub step_ms: i64,
-    /// The time that the wall clock shows, if a fault has frozen it.
-    frozen: Option<Wall>,
-    /// Counts the clock's faults, so that the end of one does not end a later one.
-    pub steps: u64,
-}
+/// The clocks of a node: an exact monotonic clock, and a wall clock that may be wrong. It dereferences to the latter.
+#[derive(Clone, Copy)]
+pub struct Clock(faults::Clock);
 
 impl Clock {
     /// The clock of a node at the beginning.
     pub fn new(plan: &Plan, place: usize) -> Clock {
         let error = plan.clocks.get(&plan.nodes[place]).copied().unwrap_or_default();
-        Clock { error, ..Clock::default() }
+        Clock(faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm))
     }
 
     /// The readings of the node's clocks at this true time.
     pub fn now(&self, at_ms: u64) -> Now {
-        let drift_ms = at_ms as i64 * self.error.ppm / 1_000_000;
-        let wall = (EPOCH_MS + at_ms).saturating_add_signed(self.error.offset.0 + drift_ms + self.step_ms);
-        Now { tick: Tick(at_ms), wall: self.frozen.unwrap_or(Wall(wall)) }
+        Now { tick: Tick(at_ms), wall: Wall(self.0.read(at_ms)) }
     }
 
     /// Offsets the wall clock by `by_ms`, in place of any earlier step. Returns the number of this fault.
     pub fn step(&mut self, by_ms: i64) -> u64 {
-        self.step_ms = by_ms;
-        self.steps += 1;
-        self.steps
+        self.0.step(by_ms)
     }
 
     /// Stops the wall clock. Returns the number of this fault.
     pub fn freeze(&mut self, at_ms: u64) -> u64 {
-        self.frozen = Some(self.now(at_ms).wall);
-        self.steps += 1;
-        self.steps
+        self.0.freeze(at_ms)
     }
 
     /// Ends the faults of the wall clock. Given the number of a fault, this does nothing if a later fault has happened.
     /// Returns whether the clock changes.
     pub fn right(&mut self, step: Option<u64>) -> bool {
-        if step.is_some_and(|step| step != self.steps) {
-            return false;
-        }
-        self.steps += 1;
-        let (stepped, frozen) = (std::mem::take(&mut self.step_ms) != 0, self.frozen.take().is_some());
-        stepped || frozen
+        self.0.end_fault(step)
+    }
+}
+
+impl Default for Clock {
+    fn default() -> Clock {
+        Clock(faults::Clock::new(EPOCH_MS, 0, 0))
+    }
+}
+
+impl Deref for Clock {
+    type Target = faults::Clock;
+
+    fn deref(&self) -> &faults::Clock {
+        &self.0
+    }
+}
+
+impl DerefMut for Clock {
+    fn deref_mut(&mut self) -> &mut faults::Clock {
+        &mut self.0
     }
 }
 
@@ -200,7 +202,7 @@ impl Clock {
 #[derive(Default)]
 pub struct Stored {
     pub rows: Disk,
-    copies: BTreeMap<String, Disk>,
+    copies: Backups<Disk>,
 }
 
 impl Stored {
@@ -214,15 +216,15 @@ impl Stored {
     }
 
     pub fn back_up(&mut self, name: &str) {
-        self.copies.insert(name.to_owned(), self.rows.clone());
+        self.copies.save(name, &self.rows);
     }
 
     /// The rows on the disk after it is replaced by a copy, or by an empty one. Pinned peers and the import record
     /// survive, because real nodes keep them in files beside the identity. `None` if there is no such copy.
     pub fn exchanged(&self, copy: Option<&str>) -> Option<Disk> {
-        let copy = copy.map(|name| self.copies.get(name).ok_or(())).transpose().ok()?;
+        let copy = self.copies.replacement(copy)?;
         let mut rows = testkit::after_loss(&self.rows);
-        rows.extend(copy.cloned().unwrap_or_default().into_iter().filter(|((table, _), _)| *table != Table::Imports));
+        rows.extend(copy.into_iter().filter(|((table, _), _)| *table != Table::Imports));
         Some(rows)
     }
 

@@ -1,10 +1,9 @@
 //! Draws the delay and the faults of one message from the plan's weather. This module sends nothing.
 
+use symbolon_engine::faults::MessageRates;
+
 use crate::plan::verb::flip;
 use crate::plan::{KeyedRng, Weather};
-
-/// The second copy of a message comes at most this much later.
-const LATE_MS: u64 = 200;
 
 /// The delay and the faults that were drawn for one message.
 pub struct MessageFaults {
@@ -20,17 +19,28 @@ pub struct MessageFaults {
     chance: KeyedRng,
 }
 
+/// The weather as the engine's rates, with `lost` as the loss rate in permille. With `is_calm`, only latency applies.
+pub fn message_rates(weather: &Weather, lost: u64, is_calm: bool) -> MessageRates {
+    let rates = MessageRates {
+        latency_ms: (weather.latency.min.ms(), weather.latency.max.ms()),
+        slow_permille: weather.slow.permille,
+        slow_up_to_ms: weather.slow.up_to.ms(),
+        loss_permille: lost,
+        duplicate_permille: weather.twice,
+    };
+    if is_calm { rates.healed() } else { rates }
+}
+
 impl MessageFaults {
     /// Draws the fate of a message, with `lost` as the loss rate in permille. With `is_calm`, only latency applies.
     pub fn of(weather: &Weather, lost: u64, is_calm: bool, chance: KeyedRng) -> MessageFaults {
         let rough = |at: u64, rate: u64| rate > 0 && !is_calm && chance.at(at).permille(rate);
-        let slow = rough(0, weather.slow.permille);
-        let slow_ms = if slow { chance.at(1).below(weather.slow.up_to.ms() + 1) } else { 0 };
+        let delivery = message_rates(weather, lost, is_calm).draw(chance);
         MessageFaults {
-            lost: rough(2, lost),
+            lost: delivery.lost,
             silent: rough(3, weather.silent),
-            span_ms: chance.at(6).between(weather.latency.min.ms(), weather.latency.max.ms()) + slow_ms,
-            twice_ms: rough(4, weather.twice).then(|| chance.at(7).below(LATE_MS)),
+            span_ms: delivery.delay_ms,
+            twice_ms: delivery.duplicate_after_ms,
             corrupt: rough(5, weather.corrupt),
             truncated: rough(10, weather.truncated),
             chance,

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use symbolon_core::config::MAX_FRAME_BYTES;
+use symbolon_engine::faults;
 
 use super::{Action, Describe, Name, Yes, lasting};
 use crate::plan::{KeyedRng, On, Plan, Span};
@@ -79,15 +80,13 @@ pub enum Forgery {
 impl Partition {
     /// The links that are cut.
     fn links(&self, nodes: &[String]) -> Links {
-        let together =
-            |one, other| self.groups.iter().any(|group| group.contains(&nodes[one]) && group.contains(&nodes[other]));
-        let all = (0..nodes.len()).flat_map(|from| (0..nodes.len()).map(move |to| (from, to)));
-        all.filter(|(from, to)| from != to && !together(*from, *to)).collect()
+        let indices = |group: &Vec<String>| (0..nodes.len()).filter(|node| group.contains(&nodes[*node])).collect();
+        faults::partition(&self.groups.iter().map(indices).collect::<Vec<_>>(), nodes.len())
     }
 }
 
 pub(super) fn link(nodes: &dyn Nodes, node: usize, to: &str) -> Links {
-    nodes.plan().place(to).filter(|to| *to != node).map(|to| (node, to)).into_iter().collect()
+    faults::one_way(&[node], nodes.plan().place(to).as_slice())
 }
 
 /// Cuts links, for a limited time if one is given.

@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
+use symbolon_engine::faults::LinkFaults;
+
 use crate::plan::{KeyedRng, Weather};
-use crate::worlds::links::{Busy, Faulty};
+use crate::worlds::links::Busy;
 use crate::worlds::weather::MessageFaults;
 
 const LINK: u64 = 300;
@@ -30,8 +32,8 @@ pub struct Network {
 /// The faults of the links.
 #[derive(Default)]
 pub(super) struct Faults {
-    pub cut: Faulty,
-    pub clogged: Faulty,
+    pub cut: LinkFaults,
+    pub clogged: LinkFaults,
 }
 
 #[derive(Default)]

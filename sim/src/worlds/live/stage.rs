@@ -10,6 +10,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use tokio::task::JoinSet;
 
+use symbolon_engine::faults::isolate;
+
 use super::api::{Client, Session};
 use super::cluster::{Cluster, LiveNode, PASSWORD};
 use super::config::OPERATOR;
@@ -19,7 +21,6 @@ use super::network::{Faults, Network};
 use super::node::{ClockTrust, READY_WITHIN};
 use super::traffic::NodeTraffic;
 use crate::plan::{On, Plan, Span, Start, Verb};
-use crate::worlds::links::links_of;
 use crate::worlds::{Issued, Names};
 
 /// How long a node may take to start. If its peers are away, it may have to wait for them as long as the run lasts.
@@ -180,7 +181,7 @@ impl LiveStage {
             network.change(|faults| {
                 *faults = Faults::default();
                 let gone = (0..nodes).filter(|place| !self.plan.heals(*place));
-                gone.for_each(|place| faults.cut.add(&links_of(place, nodes)));
+                gone.for_each(|place| faults.cut.add(&isolate(place, nodes)));
             });
         }
         for place in (0..self.plan.nodes.len()).filter(|place| !self.plan.invites(*place)) {

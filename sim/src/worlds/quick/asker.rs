@@ -19,13 +19,13 @@ use symbolon_core::oauth::{Introspect, IssueToken};
 use symbolon_core::replica::{CallId, Event};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
+use symbolon_engine::faults::isolate;
 
 use super::world::{QuickWorld, WorldEvent};
 use crate::checks::Observation;
 use crate::coverage::Situation;
 use crate::plan::MEET_MS;
 use crate::worlds::calls::Questions;
-use crate::worlds::links::links_of;
 use crate::worlds::stage::{answers, end};
 use crate::worlds::{Heard, Nodes};
 
@@ -191,7 +191,7 @@ impl QuickWorld<'_> {
         if asking.asker.0.borrow().wants_isolation == asking.cut.is_some() {
             return false;
         }
-        let links = links_of(asking.node, self.nodes.len());
+        let links = isolate(asking.node, self.nodes.len());
         match asking.cut.take() {
             Some(cut) => self.mend(&links, cut),
             None => asking.cut = Some(self.sever(&links)),

@@ -1,7 +1,6 @@
 //! One node of the quick world: a replica, a disk that is a map, a clock that may be wrong, and the number of its
 //! incarnation. It decides nothing; the world passes events to it.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use symbolon_core::config::Config;
@@ -10,6 +9,7 @@ use symbolon_core::envelope::Envelope;
 use symbolon_core::replica::{Event, IdentityKeys, Replica, Row, WriteId};
 use symbolon_core::state::View;
 use symbolon_core::time::{Now, Wall};
+use symbolon_engine::faults::{Pause, WriteQueue};
 
 use super::crypto::{self, Source};
 use crate::checks::Continuity;
@@ -31,7 +31,7 @@ pub(super) struct QuickNode {
     pub disk: QuickDisk,
     pub clock: Clock,
     /// The events that wait for the node, while it is paused.
-    pub paused: Option<VecDeque<Event>>,
+    pub paused: Pause<Event>,
     /// Whether the file that names the cluster key is missing.
     pub lacks_cluster_key: bool,
     /// Whether the node's disk was replaced since its last incarnation.
@@ -50,13 +50,7 @@ pub(super) struct QuickNode {
 #[derive(Default)]
 pub(super) struct QuickDisk {
     pub stored: Stored,
-    pub waiting: Vec<(WriteId, Vec<Row>)>,
-    pub committing: Vec<(WriteId, Vec<Row>)>,
-    pub commits: u64,
-    pub slow_ms: u64,
-    pub fails: bool,
-    /// The incarnation in which a write failed. Its further writes are ignored.
-    pub failed: Option<u64>,
+    pub writes: WriteQueue<(WriteId, Vec<Row>)>,
 }
 
 impl QuickNode {
@@ -75,7 +69,7 @@ impl QuickNode {
             view: None,
             disk: QuickDisk::default(),
             clock: Clock::new(plan, place),
-            paused: None,
+            paused: Pause::default(),
             lacks_cluster_key: false,
             broken: Continuity::Kept,
             tick_at: None,
@@ -89,11 +83,5 @@ impl QuickNode {
     /// The readings of both clocks at this true time.
     pub(super) fn now(&self, at_ms: u64) -> Now {
         self.clock.now(at_ms)
-    }
-}
-
-impl QuickDisk {
-    pub(super) fn is_idle(&self) -> bool {
-        self.waiting.is_empty() && self.committing.is_empty()
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use symbolon_core::admin::{PeerInfo, PinPeer};
 use symbolon_core::replica::{BootError, Effects, Event, Replica};
 use symbolon_core::testkit::{self, Disk, pins};
+use symbolon_engine::faults::CommitOutcome;
 
 use super::world::{QuickWorld, WorldEvent};
 use crate::checks::{Continuity, Observation};
@@ -23,40 +24,28 @@ impl QuickWorld<'_> {
     /// Begins to commit all waiting writes, unless a commit is under way.
     pub(super) fn commit(&mut self, node: usize) {
         let chance = self.run.chance.at(DISK).at(node as u64);
-        let (at_ms, settings, incarnation) = (self.at_ms, self.run.plan.weather.commit, self.nodes[node].incarnation);
-        let disk = &mut self.nodes[node].disk;
-        if disk.failed == Some(incarnation) {
-            disk.waiting.clear();
-        }
-        if !disk.committing.is_empty() || disk.waiting.is_empty() {
+        let latency = self.run.plan.weather.commit;
+        let Some(commit) = self.nodes[node].disk.writes.begin_commit(chance, (latency.min.ms(), latency.max.ms()))
+        else {
             return;
-        }
-        disk.committing = std::mem::take(&mut disk.waiting);
-        disk.commits += 1;
-        let commit = disk.commits;
-        let slow_ms = chance.at(commit).at(1).below(disk.slow_ms + 1);
-        let span_ms = chance.at(commit).between(settings.min.ms(), settings.max.ms()) + slow_ms;
+        };
         if self.planted == Some(Planted::SendBeforeDurable) {
-            let last = self.nodes[node].disk.committing.last().map(|(id, _)| *id);
+            let last = self.nodes[node].disk.writes.pending().last().map(|(id, _)| *id);
             if let Some(id) = last {
                 self.handle(node, Event::Written(id));
             }
         }
-        self.schedule(at_ms + span_ms, WorldEvent::Commits { node, incarnation, commit });
+        self.schedule(self.at_ms + commit.duration_ms, WorldEvent::Commits { node, commit: commit.number });
     }
 
-    pub(super) fn commits(&mut self, node: usize, incarnation: u64, commit: u64) {
-        let place = &mut self.nodes[node];
-        if place.incarnation != incarnation || place.disk.commits != commit {
-            return;
-        }
-        if std::mem::take(&mut place.disk.fails) {
-            place.disk.failed = Some(incarnation);
-            place.disk.committing.clear();
-            place.disk.waiting.clear();
-            return self.handle(node, Event::WriteFailed { reason: "planned".into() });
-        }
-        let batches = std::mem::take(&mut place.disk.committing);
+    pub(super) fn commits(&mut self, node: usize, commit: u64) {
+        let batches = match self.nodes[node].disk.writes.finish_commit(commit) {
+            Some(CommitOutcome::Durable(batches)) => batches,
+            Some(CommitOutcome::Failed(_)) => {
+                return self.handle(node, Event::WriteFailed { reason: "planned".into() });
+            }
+            None => return,
+        };
         let last = batches.last().map(|(id, _)| *id);
         batches.into_iter().for_each(|(_, batch)| self.land(node, batch));
         if let Some(id) = last.filter(|_| self.planted != Some(Planted::SendBeforeDurable)) {
@@ -79,14 +68,11 @@ impl QuickWorld<'_> {
         let draw = self.run.chance.at(CRASH).at(node as u64).at(incarnation);
         let place = &mut self.nodes[node];
         place.replica = None;
-        place.paused = None;
+        place.paused.end_all();
         place.tick_at = None;
         place.incarnation += 1;
-        place.disk.fails = false;
-        let mut under_way = std::mem::take(&mut place.disk.committing);
-        under_way.append(&mut place.disk.waiting);
-        let kept = draw.below(under_way.len() as u64 + 1) as usize;
-        under_way.into_iter().take(kept).for_each(|(_, batch)| self.land(node, batch));
+        let crash = place.disk.writes.crash(draw, 0); // Batches are atomic. The `tear-disk` step damages a stored row.
+        crash.kept.into_iter().for_each(|(_, batch)| self.land(node, batch));
         self.effects.retain(|(at, _, _)| *at != node);
         self.pending.retain(|_, pending| pending.node != node);
         answers::cancel(self, node);
@@ -171,7 +157,7 @@ impl QuickWorld<'_> {
 
     /// Ends the pause of a node, which then handles all events that waited for it.
     pub(super) fn resume(&mut self, node: usize) {
-        let waiting = self.nodes[node].paused.take();
+        let waiting = self.nodes[node].paused.end_all();
         if waiting.is_some() {
             self.told(|recorder| recorder.entry(Some(node), Kind::Resumed));
         }

@@ -51,7 +51,7 @@ impl Nodes for QuickWorld<'_> {
     }
 
     fn answers(&self, node: usize) -> bool {
-        self.runs(node) && self.nodes[node].paused.is_none()
+        self.runs(node) && !self.nodes[node].paused.is_paused()
     }
 
     fn incarnation(&self, node: usize) -> u64 {
@@ -73,9 +73,9 @@ impl Nodes for QuickWorld<'_> {
 
     fn pause(&mut self, node: usize) -> bool {
         let place = &mut self.nodes[node];
-        let pauses = place.replica.is_some() && place.paused.is_none();
+        let pauses = place.replica.is_some() && !place.paused.is_paused();
         if pauses {
-            place.paused = Some(Default::default());
+            place.paused.begin();
             self.told(|recorder| recorder.entry(Some(node), Kind::Paused));
         }
         pauses
@@ -125,11 +125,11 @@ impl Nodes for QuickWorld<'_> {
     }
 
     fn slow_disk(&mut self, node: usize, by: Span) {
-        self.nodes[node].disk.slow_ms = by.ms();
+        self.nodes[node].disk.writes.slow_ms = by.ms();
     }
 
     fn fail_disk(&mut self, node: usize, fails: bool) {
-        self.nodes[node].disk.fails = fails;
+        self.nodes[node].disk.writes.fails = fails;
     }
 
     fn step_clock(&mut self, node: usize, by_ms: i64) -> u64 {
@@ -288,7 +288,7 @@ impl Stage for QuickWorld<'_> {
     }
 
     fn disk_is_idle(&self, node: usize) -> bool {
-        self.nodes[node].disk.is_idle()
+        self.nodes[node].disk.writes.is_idle()
     }
 
     fn bring(&mut self, Sealed { from, to, frame, sent, lie }: Sealed) {

@@ -9,6 +9,7 @@ use symbolon_core::ask::Work;
 use symbolon_core::replica::{CallId, Effect, Event, ExchangeId, Fact, WriteId};
 use symbolon_engine::Reseed;
 use symbolon_engine::agenda::Agenda;
+use symbolon_engine::faults::LinkFaults;
 
 use super::asker::Asking;
 use super::logout::LogoutTask;
@@ -17,7 +18,7 @@ use super::trace::Trace;
 use crate::checks::{Check, Moment, Observation};
 use crate::history::Place;
 use crate::model::Batch;
-use crate::worlds::links::{Busy, Faulty};
+use crate::worlds::links::Busy;
 use crate::worlds::nodes::FaultEnd;
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated;
@@ -32,7 +33,7 @@ pub(super) enum WorldEvent {
     // A frame arrives. `name` is its hash, if it was not altered on the way.
     Arrives { from: usize, to: usize, bytes: Vec<u8>, name: Option<u64>, reply_to: Option<ReplyTo>, message: Place },
     Returns { to: ReplyTo, outcome: Result<Vec<u8>, Option<symbolon_core::fault::Reject>>, message: Place },
-    Commits { node: usize, incarnation: u64, commit: u64 },
+    Commits { node: usize, commit: u64 },
     // The plan may go on with its next act.
     Act,
     // A waiting call checks whether the nodes agree by now.
@@ -67,9 +68,9 @@ pub(super) struct QuickWorld<'a> {
     pub carrying: bool,
     pub observer: Option<&'a mut dyn Check>,
     pub trace: Trace,
-    pub cut: Faulty,
+    pub cut: LinkFaults,
     /// The clogged links. Messages on them wait in `held`.
-    pub clogged: Faulty,
+    pub clogged: LinkFaults,
     /// The messages that wait on clogged links.
     pub held: Vec<((usize, usize), WorldEvent)>,
     pub busy: Busy,
@@ -133,7 +134,7 @@ impl QuickWorld<'_> {
                 self.arrives(from, to, (bytes, name), reply_to, message);
             }
             WorldEvent::Returns { to, outcome, message } => self.returns(to, outcome, message),
-            WorldEvent::Commits { node, incarnation, commit } => self.commits(node, incarnation, commit),
+            WorldEvent::Commits { node, commit } => self.commits(node, commit),
             WorldEvent::Act => acts::go_on(self),
             WorldEvent::Awaits(asking) => self.go_on_if_agreed(asking),
             WorldEvent::Starts { node } => self.start(node),
@@ -186,10 +187,9 @@ impl QuickWorld<'_> {
     pub(super) fn handle_named(&mut self, node: usize, event: Event, known: Option<u64>) {
         let now = self.nodes[node].now(self.at_ms);
         let place = &mut self.nodes[node];
-        if let Some(waiting) = place.paused.as_mut() {
-            waiting.push_back(event);
+        let Some(event) = place.paused.admit(event) else {
             return;
-        }
+        };
         let Some(replica) = place.replica.as_mut() else {
             return;
         };
@@ -214,7 +214,7 @@ impl QuickWorld<'_> {
     /// Puts the next tick of a node on the heap, unless an earlier one is there.
     pub(super) fn wake(&mut self, node: usize, earliest_ms: u64) {
         let place = &mut self.nodes[node];
-        let Some(replica) = place.replica.as_ref().filter(|_| place.paused.is_none()) else {
+        let Some(replica) = place.replica.as_ref().filter(|_| !place.paused.is_paused()) else {
             return;
         };
         let due = replica.deadline().0.0.max(earliest_ms);
@@ -292,7 +292,7 @@ impl QuickWorld<'_> {
         self.told(|recorder| recorder.wrote(node, &batch));
         let shown = Batch::new(&batch, &self.nodes[node].keys, &self.nodes[node].crypto);
         self.see(node, &Observation::Wrote(shown));
-        self.nodes[node].disk.waiting.push((id, batch));
+        self.nodes[node].disk.writes.push((id, batch));
         self.commit(node);
     }
 }

@@ -1,6 +1,8 @@
 //! Begins the steps of a plan: their verbs inject faults and make calls. This module also ends all faults when the plan
 //! is over.
 
+use symbolon_engine::faults::isolate;
+
 use super::answers::{PendingCall, begin};
 use super::{Stage, acts, newcomers, told};
 use crate::checks::Observation;
@@ -9,7 +11,6 @@ use crate::history::Kind as Entry;
 use crate::plan::Span;
 use crate::plan::verb::{Kind, Verb};
 use crate::worlds::Call;
-use crate::worlds::links::links_of;
 
 /// The delay after the heal until an operator confirms the clock of a node that is not ready. This happens only if some
 /// nodes never heal, because the peers that could confirm the clock may be among them.
@@ -84,7 +85,7 @@ pub fn heal(stage: &mut dyn Stage) {
     let nodes = 0..plan.nodes.len();
     for one in nodes.clone().filter(|node| !plan.heals(*node)) {
         stage.run_mut().coverage.hit(Situation::NeverBack);
-        stage.sever(&links_of(one, plan.nodes.len()));
+        stage.sever(&isolate(one, plan.nodes.len()));
     }
     for node in nodes {
         if !plan.invites(node) {

@@ -35,7 +35,7 @@ impl WholeWorld {
     }
 
     fn life(&self, node: usize) -> Uptime {
-        (self.incarnation(node), self.pauses[node])
+        (self.incarnation(node), self.pauses[node].count())
     }
 
     /// Handles the answers that have arrived at the desk, the simulated host of all callers.

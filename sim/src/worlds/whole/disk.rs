@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use symbolon_core::replica::{Auditor, Recovered, Row, WriteId};
 use symbolon_core::testkit;
+use symbolon_engine::faults::{Commit, CommitOutcome, WriteQueue};
 use symbolon_server::runtime::ports::{Past, Pending, Report, Storage, Store, StoreError};
 use tokio::sync::{Notify, mpsc};
 
@@ -27,19 +28,13 @@ pub(super) const TEAR: u64 = 203;
 #[derive(Default)]
 pub(super) struct WholeDisk {
     pub stored: Stored,
-    under_way: Vec<(WriteId, Vec<Row>)>,
-    /// The number of pending batches that the present commit writes.
-    committing: usize,
-    commits: u64,
+    pub writes: WriteQueue<(WriteId, Vec<Row>)>,
     /// Counts how often the disk was opened. Writes from an earlier opening are ignored.
     opened: u64,
     idle: Arc<Notify>,
     /// Counts writes, so that the planted bug can lose some of them.
     lost: u64,
     commit: Range,
-    /// The most time that a slow disk adds to a commit.
-    pub slow_ms: u64,
-    pub fails: bool,
     /// The number of commits that have failed.
     pub failures: u64,
     /// True while the node is paused, so that nothing becomes durable.
@@ -54,7 +49,7 @@ impl WholeDisk {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.under_way.is_empty()
+        self.writes.is_idle()
     }
 
     fn apply(&mut self, batch: &[Row]) {
@@ -73,11 +68,9 @@ pub(super) fn crash(place: &Place, at_ms: u64) {
     let incarnation = place.incarnation().number;
     let mut disk = place.disk();
     disk.opened += 1;
-    disk.fails = false;
-    disk.committing = 0;
-    let under_way = std::mem::take(&mut disk.under_way);
-    let kept = place.chance.at_ms(at_ms).at(CRASH).at(incarnation).below(under_way.len() as u64 + 1) as usize;
-    for (_, batch) in under_way.into_iter().take(kept) {
+    // Batches are atomic. The `tear-disk` step damages a stored row.
+    let crash = disk.writes.crash(place.chance.at_ms(at_ms).at(CRASH).at(incarnation), 0);
+    for (_, batch) in crash.kept {
         disk.apply(&batch);
         place.record.add(at_ms, place.index, Seen::Landed(batch));
     }
@@ -89,8 +82,7 @@ impl Storage for MemoryStorage {
     fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
         let mut disk = self.0.disk();
         disk.opened += 1;
-        disk.under_way.clear();
-        disk.committing = 0;
+        disk.writes.reopen();
         let recovered = disk.stored.recovered();
         let store = MemoryStore { place: self.0.clone(), opened: disk.opened, reports };
         Ok((Box::new(store), recovered))
@@ -128,8 +120,8 @@ impl Store for MemoryStore {
         if disk.planted == Some(Planted::SendBeforeDurable) {
             self.reports.send(Report::Written(id)).ok();
         }
-        disk.under_way.push((id, batch));
-        if disk.under_way.len() == 1 {
+        disk.writes.push((id, batch));
+        if disk.writes.pending().len() == 1 {
             tokio::spawn(self.clone().keep_committing());
         }
     }
@@ -158,47 +150,45 @@ impl MemoryStore {
 
     /// Commits groups until nothing waits.
     async fn keep_committing(self) {
-        while let Some(span_ms) = self.begin() {
-            tokio::time::sleep(Duration::from_millis(span_ms)).await;
+        while let Some(commit) = self.begin() {
+            tokio::time::sleep(Duration::from_millis(commit.duration_ms)).await;
             while self.place.disk().stands_still {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            if !self.finish() {
+            if !self.finish(commit.number) {
                 break;
             }
         }
         self.place.disk().idle.notify_one();
     }
 
-    /// Begins to commit all waiting batches. Returns how long that takes. `None` if nothing waits.
-    fn begin(&self) -> Option<u64> {
+    /// Begins to commit all waiting batches. `None` if nothing waits.
+    fn begin(&self) -> Option<Commit> {
         let mut disk = self.place.disk();
-        if disk.opened != self.opened || disk.under_way.is_empty() {
+        if disk.opened != self.opened {
             return None;
         }
-        disk.committing = disk.under_way.len();
-        disk.commits += 1;
-        let chance = self.place.chance.at_ms(true_ms()).at(DISK).at(disk.commits);
-        let slow_ms = chance.at(1).below(disk.slow_ms + 1);
-        Some(chance.between(disk.commit.min.ms(), disk.commit.max.ms()) + slow_ms)
+        let latency_ms = (disk.commit.min.ms(), disk.commit.max.ms());
+        disk.writes.begin_commit(self.place.chance.at_ms(true_ms()).at(DISK), latency_ms)
     }
 
     /// Makes the batches of the current commit durable. Returns false if the disk failed; all writes are then ignored
     /// until the disk is opened again.
-    fn finish(&self) -> bool {
+    fn finish(&self, commit: u64) -> bool {
         let mut disk = self.place.disk();
         if disk.opened != self.opened {
             return false;
         }
-        if std::mem::take(&mut disk.fails) {
-            disk.failures += 1;
-            disk.under_way.clear();
-            disk.opened += 1;
-            self.reports.send(Report::Failed("planned".into())).ok();
-            return false;
-        }
-        let committing = std::mem::take(&mut disk.committing);
-        let group: Vec<_> = disk.under_way.drain(..committing).collect();
+        let group = match disk.writes.finish_commit(commit) {
+            Some(CommitOutcome::Durable(group)) => group,
+            Some(CommitOutcome::Failed(_)) => {
+                disk.failures += 1;
+                disk.opened += 1;
+                self.reports.send(Report::Failed("planned".into())).ok();
+                return false;
+            }
+            None => return false,
+        };
         let last = group.last().map(|(id, _)| *id);
         for (_, batch) in group {
             disk.apply(&batch);

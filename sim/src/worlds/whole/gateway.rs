@@ -13,6 +13,7 @@ use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::operator;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
+use symbolon_engine::faults::isolate;
 use tokio::sync::oneshot;
 
 use super::desk;
@@ -24,7 +25,6 @@ use crate::errands::{self, Browsers};
 use crate::plan::verb::Errand;
 use crate::worlds::client::api::Api;
 use crate::worlds::client::http::{HttpRequest, Reply};
-use crate::worlds::links::links_of;
 use crate::worlds::stage::{answers, end};
 use crate::worlds::{Heard, Nodes, Stage};
 
@@ -201,7 +201,7 @@ impl WholeWorld {
         if applied == wanted {
             return;
         }
-        let links = links_of(errand.node, self.places.len());
+        let links = isolate(errand.node, self.places.len());
         match applied {
             PeerLinks::Open => {}
             PeerLinks::Delayed => self.unclog(&links),

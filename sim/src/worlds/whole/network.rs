@@ -121,10 +121,10 @@ async fn through(
     mut request: Outgoing,
 ) -> Result<Vec<u8>, NetFault> {
     let (from, to) = fate.link;
-    if fate.twice {
+    if let Some(late_ms) = fate.twice_ms {
         let (inner, again) = (inner.clone(), request.clone());
         tokio::spawn(async move {
-            tokio::time::sleep(Duration::from_millis(fate.late_ms)).await;
+            tokio::time::sleep(Duration::from_millis(late_ms)).await;
             inner.exchange(again).await
         });
     }

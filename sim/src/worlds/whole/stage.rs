@@ -34,7 +34,7 @@ impl WholeWorld {
 
     /// Ends the pause of a node. The messages that were held arrive.
     fn thaw(&mut self, node: usize) {
-        if self.paused.remove(&node) {
+        if self.pauses[node].end_all().is_some() {
             self.places[node].disk().stands_still = false;
             self.sim.release(self.places[node].name(), DESK);
             self.tell_links();
@@ -85,7 +85,7 @@ impl Nodes for WholeWorld {
     }
 
     fn answers(&self, node: usize) -> bool {
-        self.runs(node) && !self.paused.contains(&node)
+        self.runs(node) && !self.pauses[node].is_paused()
     }
 
     fn incarnation(&self, node: usize) -> u64 {
@@ -134,9 +134,9 @@ impl Nodes for WholeWorld {
     /// Freezes a node, as far as others can see: messages from and to it are held, and nothing becomes durable. Its own
     /// timers run on.
     fn pause(&mut self, node: usize) -> bool {
-        let pauses = self.places[node].incarnation().runs && self.paused.insert(node);
+        let pauses = self.places[node].incarnation().runs && !self.pauses[node].is_paused();
         if pauses {
-            self.pauses[node] += 1;
+            self.pauses[node].begin();
             self.places[node].disk().stands_still = true;
             self.sim.hold(self.places[node].name(), DESK);
             self.tell_links();
@@ -199,11 +199,11 @@ impl Nodes for WholeWorld {
     }
 
     fn slow_disk(&mut self, node: usize, by: Span) {
-        self.places[node].disk().slow_ms = by.ms();
+        self.places[node].disk().writes.slow_ms = by.ms();
     }
 
     fn fail_disk(&mut self, node: usize, fails: bool) {
-        self.places[node].disk().fails = fails;
+        self.places[node].disk().writes.fails = fails;
     }
 
     fn step_clock(&mut self, node: usize, by_ms: i64) -> u64 {

@@ -6,17 +6,20 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use symbolon_engine::Reseed;
+use symbolon_engine::faults::{LinkFaults, MessageKeys, MessageRates};
 use symbolon_server::runtime::ports::{Outgoing, Payload};
 
 use super::drawn::Drawn;
 use crate::plan::verb::flip;
 use crate::plan::{KeyedRng, Plan};
-use crate::worlds::links::{Busy, Faulty};
+use crate::worlds::links::Busy;
+use crate::worlds::weather::message_rates;
 
 const LINK: u64 = 300;
 const KEPT: usize = 48;
-/// The second copy of a request comes at most this much later.
-const LATE_MS: u64 = 200;
+/// The keys of the draws for a request. Key 1 decides the loss of its reply, and key 2 whether a loss is silent.
+const KEYS: MessageKeys =
+    MessageKeys { loss: 0, duplicate: 3, duplicate_delay: 4, slow: 5, slow_delay: 6, latency: 7 };
 
 /// The source of the delays, losses and damage that exchanges between nodes suffer.
 pub(super) struct NetworkFaults {
@@ -31,7 +34,7 @@ pub(super) struct NetworkFaults {
 pub(super) struct Sky {
     /// True once the faults of the weather have ended. Latency stays.
     pub is_clear: bool,
-    pub clogged: Faulty,
+    pub clogged: LinkFaults,
     /// The links whose receiver refused the latest exchange with 401 or 403.
     pub refusing: BTreeSet<(usize, usize)>,
     /// The number of exchanges that have begun on each link, which selects the random draw for the next one.
@@ -47,8 +50,8 @@ pub(super) struct ExchangeFate {
     pub reply_lost: bool,
     /// True if the sender gets no error when the request or its reply is lost.
     pub silent: bool,
-    pub twice: bool,
-    pub late_ms: u64,
+    /// If the request is duplicated, the delay of the second copy.
+    pub twice_ms: Option<u64>,
     pub slow_ms: u64,
     pub damage_request: Damage,
     pub damage_reply: Damage,
@@ -85,18 +88,18 @@ impl NetworkFaults {
             flipped: drawn(at, self.plan.corrupt).then(|| chance.at(at + 1)),
             cut_off: drawn(at + 2, self.plan.truncated).then(|| chance.at(at + 3)),
         };
-        let slow = self.plan.slow;
-        let slow_ms = if drawn(5, slow.permille) { chance.at(6).below(slow.up_to.ms() + 1) } else { 0 };
+        // Turmoil adds the ordinary latency.
+        let rates = MessageRates { latency_ms: (0, 0), ..message_rates(&self.plan, self.plan.lost_requests, !rough) };
+        let delivery = rates.draw_with_keys(chance, KEYS);
         let bytes = bytes_of(request).len();
         let narrow_ms = if rough { sky.busy.wait_ms((from, to), bytes, &self.plan, at_ms) } else { 0 };
         ExchangeFate {
             link: (from, to),
-            request_lost: drawn(0, self.plan.lost_requests),
+            request_lost: delivery.lost,
             reply_lost: drawn(1, self.plan.lost_replies),
             silent: drawn(2, self.plan.silent),
-            twice: drawn(3, self.plan.twice),
-            late_ms: chance.at(4).below(LATE_MS),
-            slow_ms: slow_ms + narrow_ms,
+            twice_ms: delivery.duplicate_after_ms,
+            slow_ms: delivery.delay_ms + narrow_ms,
             damage_request: damage(10),
             damage_reply: damage(20),
         }

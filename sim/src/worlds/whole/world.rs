@@ -1,12 +1,13 @@
 //! The whole world: the simulation with its hosts, one for each node and one for all callers. Time passes in small
 //! steps, and the checks see what happened in each. The acts of the plan are played as in any simulated world.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use symbolon_core::admin::PeerInfo;
 use symbolon_core::testkit::{self, pins};
+use symbolon_engine::faults::{LinkFaults, Pause};
 use symbolon_engine::{RunMode, panics};
 use symbolon_server::runtime::node::NodeError;
 use turmoil::Sim;
@@ -27,7 +28,6 @@ use crate::checks::{Continuity, Moment, Observation, Way};
 use crate::history::Recorder;
 use crate::model::Batch;
 use crate::plan::{Plan, Start};
-use crate::worlds::links::Faulty;
 use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated::{self, EPOCH_MS};
@@ -75,9 +75,9 @@ pub(super) struct WholeWorld {
     /// The number of frames that peers answered over a replica link, and not over HTTP.
     pub linked: u64,
     pub asked: Vec<u64>,
-    pub cut: Faulty,
-    pub paused: BTreeSet<usize>,
-    pub pauses: Vec<u64>,
+    pub cut: LinkFaults,
+    /// The pauses of each node. They queue no events, because turmoil delays the messages of a paused node.
+    pub pauses: Vec<Pause<()>>,
     /// The link state last set in turmoil for each pair of nodes: whether their messages are held, and whether those in
     /// each direction are lost.
     links: BTreeMap<(usize, usize), [bool; 3]>,
@@ -139,9 +139,8 @@ impl WholeWorld {
             answered: 0,
             linked: 0,
             asked: vec![0; places.len()],
-            cut: Faulty::default(),
-            paused: BTreeSet::new(),
-            pauses: vec![0; places.len()],
+            cut: LinkFaults::default(),
+            pauses: vec![Pause::default(); places.len()],
             links: BTreeMap::new(),
             at_ms: 0,
             has_begun: false,
@@ -286,7 +285,7 @@ impl WholeWorld {
     pub(super) fn tell_links(&mut self) {
         for one in 0..self.places.len() {
             for other in one + 1..self.places.len() {
-                let holds = self.paused.contains(&one) || self.paused.contains(&other);
+                let holds = self.pauses[one].is_paused() || self.pauses[other].is_paused();
                 let wanted = [holds, self.cut.has((one, other)), self.cut.has((other, one))];
                 let before = self.links.insert((one, other), wanted).unwrap_or_default();
                 if before == wanted {

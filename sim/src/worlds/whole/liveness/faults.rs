@@ -92,10 +92,10 @@ fn sample_process(world: &mut WholeWorld, node: usize) {
     let (at_ms, is_up, process) = (world.at_ms, world.stays(node), world.incarnation(node));
     let (place, timeline) = (&world.places[node], &mut world.liveness.nodes[node]);
     timeline.down.set(!is_up, at_ms);
-    timeline.paused.set(world.paused.contains(&node), at_ms);
+    timeline.paused.set(world.pauses[node].is_paused(), at_ms);
     timeline.data_loss.set(place.incarnation().disk_is_another, at_ms);
     let disk = place.disk();
-    timeline.slow_disk.set(disk.slow_ms > 0, at_ms);
+    timeline.slow_disk.set(disk.writes.slow_ms > 0, at_ms);
     if std::mem::replace(&mut timeline.disk_failures, disk.failures) != disk.failures {
         timeline.write_failed(at_ms, process);
     }
