@@ -15,6 +15,7 @@ pub mod history;
 pub mod hunt;
 pub mod panics;
 pub mod report;
+pub mod search;
 pub mod shrink;
 mod span;
 pub mod text;

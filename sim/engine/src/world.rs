@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::history::{Details, History};
+use crate::search::{Branch, Exploration};
 use crate::report::story::{Sentence, story};
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
@@ -73,6 +74,25 @@ pub trait World: Clone + Send + Sync {
     /// The default records no details, and no history of a reseeded run.
     fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {
         Inspection::new(self.run(plan, reseed.map_or(RunMode::WithHistory, RunMode::Reseeded)), Details::default())
+    }
+
+    /// Runs a plan for [guided search](crate::search), and records its coverage. Recording must not change the run.
+    ///
+    /// The default derives coverage from [`Verdict::reached`].
+    fn explore(&self, plan: &Self::Plan) -> Exploration {
+        Exploration::from_verdict(self.run(plan, RunMode::Plain))
+    }
+
+    /// Derives a new plan from a run that the search kept, typically by adding a fault right after one of its writes or
+    /// sends. A correct system must pass the new plan, and [`Plan::read`] must accept its text. With `None`, the
+    /// search starts from a fresh seed instead.
+    ///
+    /// The default keeps the steps and replaces the seed.
+    fn branch(&self, from: &Branch<'_, Self::Plan>) -> Option<Self::Plan> {
+        let mut plan = from.plan.clone();
+        // TOML integers are signed.
+        plan.reseed(from.rng.word() >> 1);
+        Some(plan)
     }
 }
 

@@ -1,0 +1,139 @@
+//! The contract between the search and a world: what a run reports about itself, and where a new run branches off.
+
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+
+use crate::chance::KeyedRng;
+use crate::world::Verdict;
+
+/// The maximum number of coverage points of one run. Later points are ignored.
+const MAX_POINTS: usize = 1 << 14;
+
+/// The maximum number of moments of one run. Later moments are ignored.
+const MAX_MOMENTS: usize = 1 << 12;
+
+/// A run with the coverage points that it reached, and the moments at which a crash is most likely to do harm.
+///
+/// A world starts from `Exploration::default()`, records into it during the run, and sets the verdict at the end.
+#[derive(Clone, Debug, Default)]
+pub struct Exploration {
+    /// The result of the run, equal to that of [`RunMode::Plain`](crate::RunMode::Plain).
+    pub verdict: Verdict,
+    points: BTreeMap<u64, u64>,
+    moments: Vec<Moment>,
+}
+
+/// The time at which a node wrote to its disk or sent a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Moment {
+    /// The true time.
+    pub at_ms: u64,
+    /// The index of the node.
+    pub node: usize,
+    /// Whether the node wrote to its disk. Otherwise it sent a message.
+    pub is_write: bool,
+}
+
+impl Exploration {
+    /// Derives coverage from a verdict alone: each rare situation, with the order of magnitude of its count.
+    pub fn from_verdict(verdict: Verdict) -> Exploration {
+        let mut exploration = Exploration::default();
+        for (name, times) in verdict.reached.iter().filter(|(_, times)| *times > 0) {
+            exploration.reach((name, times.ilog2()), 0);
+        }
+        Exploration { verdict, ..exploration }
+    }
+
+    /// Records that the run reached a coverage point. Only the first time counts.
+    ///
+    /// A point describes a kind of situation, such as `("restart", role)`. It should contain no time, node index or
+    /// unbounded counter: if every run reaches a new point, coverage no longer distinguishes runs.
+    pub fn reach(&mut self, point: impl Hash, at_ms: u64) {
+        if self.points.len() < MAX_POINTS {
+            self.points.entry(fingerprint(point)).or_insert(at_ms);
+        }
+    }
+
+    /// Records that a node began a write to its disk.
+    pub fn wrote(&mut self, node: usize, at_ms: u64) {
+        self.note(Moment { at_ms, node, is_write: true });
+    }
+
+    /// Records that a node sent a message.
+    pub fn sent(&mut self, node: usize, at_ms: u64) {
+        self.note(Moment { at_ms, node, is_write: false });
+    }
+
+    fn note(&mut self, moment: Moment) {
+        if self.moments.len() < MAX_MOMENTS && self.moments.last() != Some(&moment) {
+            self.moments.push(moment);
+        }
+    }
+
+    /// The fingerprint of each coverage point, with the time at which the run first reached it.
+    pub fn points(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.points.iter().map(|(point, at_ms)| (*point, *at_ms))
+    }
+
+    /// The writes and sends, in the order in which they were recorded.
+    pub fn moments(&self) -> &[Moment] {
+        &self.moments
+    }
+}
+
+/// A run that the search kept, and the time at which a new run should depart from it.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Branch<'a, P> {
+    /// The plan of the run.
+    pub plan: &'a P,
+    /// The time at which the run reached the rare coverage point for which it was chosen. A plan that is unchanged up
+    /// to this time reaches the point again.
+    pub at_ms: u64,
+    /// The writes and sends of the run.
+    pub moments: &'a [Moment],
+    /// The source of every random choice of this branch.
+    pub rng: KeyedRng,
+}
+
+impl<'a, P> Branch<'a, P> {
+    /// A branch from the run of `plan`, at `at_ms`.
+    pub fn new(plan: &'a P, at_ms: u64, moments: &'a [Moment], rng: KeyedRng) -> Branch<'a, P> {
+        Branch { plan, at_ms, moments, rng }
+    }
+
+    /// Picks a write or a send at or after [`Branch::at_ms`], most often one of the first few.
+    pub fn moment(&self, rng: KeyedRng) -> Option<Moment> {
+        let later = || self.moments.iter().filter(|moment| moment.at_ms >= self.at_ms);
+        let window = (later().count() as u64).min(2 << rng.at(0).below(9));
+        later().nth(rng.at(1).below(window) as usize).copied()
+    }
+}
+
+/// A fast 64-bit hash of a value, without a random key.
+pub fn fingerprint(value: impl Hash) -> u64 {
+    let mut hasher = Fingerprint(0);
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+struct Fingerprint(u64);
+
+impl Hasher for Fingerprint {
+    fn write(&mut self, bytes: &[u8]) {
+        for chunk in bytes.chunks(8) {
+            let mut word = [0; 8];
+            word[..chunk.len()].copy_from_slice(chunk);
+            self.write_u64(u64::from_le_bytes(word));
+        }
+    }
+
+    fn write_u64(&mut self, word: u64) {
+        self.0 = (self.0.rotate_left(23) ^ word).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    }
+
+    fn finish(&self) -> u64 {
+        KeyedRng::of(self.0, 0).word()
+    }
+}
