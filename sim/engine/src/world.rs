@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::history::{Details, History};
-use crate::search::{Branch, Exploration};
 use crate::report::story::{Sentence, story};
+use crate::search::{Branch, Exploration};
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
 pub trait World: Clone + Send + Sync {

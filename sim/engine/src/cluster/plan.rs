@@ -5,6 +5,7 @@ use std::ops::Range;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::Conditions;
 use crate::chance::KeyedRng;
 use crate::span::{Shift, Span};
 use crate::world::Plan;
@@ -120,7 +121,7 @@ impl<C> Script<C> {
     }
 
     /// The index of the node with this name.
-    pub(super) fn place(&self, name: &str) -> Option<usize> {
+    fn place(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }
 }
@@ -150,14 +151,7 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
     }
 
     fn weather(&self) -> Vec<String> {
-        let Weather { latency, commit, lost, twice } = self.weather;
-        let mut words = format!("message latency up to {latency}, write latency up to {commit}");
-        for (rate, what) in [(lost, "are lost"), (twice, "are duplicated")] {
-            if rate > 0 {
-                words += &format!("; {rate} of 1000 messages {what}");
-            }
-        }
-        vec![words]
+        vec![Conditions::from(self.weather).describe()]
     }
 
     fn nodes(&self) -> &[String] {

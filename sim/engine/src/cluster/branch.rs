@@ -1,0 +1,45 @@
+//! Derives a new plan from a run that guided search kept. The run stays the same up to the branching time.
+
+use super::mix::{DrawCall, pick, quick_restart};
+use super::{Action, FaultMix, Schedule, Scheduled, Trigger};
+use crate::search::Branch;
+use crate::span::Span;
+
+/// The maximum number of random steps that one branch adds.
+const MAX_ADDED: u64 = 4;
+/// Added steps follow the branching time by at most this much.
+const WINDOW_MS: u64 = 2048;
+
+pub(super) fn branch<C: Clone>(
+    from: &Branch<'_, Schedule<C>>,
+    mix: &FaultMix,
+    call: DrawCall<'_, C>,
+) -> Option<Schedule<C>> {
+    let (mut plan, rng) = (from.plan.clone(), from.rng);
+    let heal_ms = plan.heal_ms();
+    // Without these limits, plans would grow with each generation.
+    if from.at_ms > heal_ms.max(2 * mix.duration.ms()) {
+        return None;
+    }
+    let is_full = plan.steps.len() as u64 >= 2 * mix.steps;
+    if is_full || rng.at(0).permille(300) {
+        plan.steps.retain(|step| step.at.ms() <= from.at_ms);
+    }
+    if let Some(moment) = from.moment(rng.at(1)).filter(|_| mix.crash_after > 0 && rng.at(2).permille(600)) {
+        let next = match moment.is_write {
+            true if rng.at(3).permille(500) => Trigger::Write,
+            true => Trigger::Written,
+            false => Trigger::Send,
+        };
+        let crash = Action::CrashAfter { next, lasts: quick_restart(rng.at(4)) };
+        plan.steps.push(Scheduled::new(Span::of_ms(moment.at_ms), Some(&plan.nodes[moment.node]), crash));
+    }
+    let kinds = mix.weights(plan.nodes.len());
+    for rng in (0..rng.at(5).between(0, MAX_ADDED)).map(|number| rng.at(6).at(number)) {
+        let at_ms = from.at_ms + rng.at(0).between(1, WINDOW_MS >> rng.at(1).below(8));
+        plan.steps.push(mix.step(pick(&kinds, rng.at(2))?, at_ms, &plan.nodes, rng.at(3), call));
+    }
+    plan.steps.sort_by_key(|step| step.at);
+    plan.until = plan.until.max(Span::of_ms(from.at_ms + WINDOW_MS / 2));
+    Some(plan)
+}

@@ -1,0 +1,70 @@
+//! Coverage for guided search. A point is a kind of event with the kinds of its effects, combined with what the node
+//! did before or with the faults that affect it.
+
+use std::hash::Hash;
+
+use super::Run;
+use crate::cluster::System;
+use crate::search::{Exploration, fingerprint};
+
+/// A node counts as recently restarted for this long.
+const RECENT_MS: u64 = 200;
+
+pub(super) struct Coverage {
+    pub exploration: Exploration,
+    /// The kinds of the present event's effects.
+    effects: Vec<u64>,
+    /// For each node, the last two events that wrote to its disk, also in earlier incarnations.
+    writers: Vec<[u64; 2]>,
+}
+
+impl Coverage {
+    pub(super) fn new(nodes: usize) -> Coverage {
+        Coverage { exploration: Exploration::default(), effects: Vec::new(), writers: vec![[0; 2]; nodes] }
+    }
+}
+
+impl<S: System> Run<'_, S> {
+    /// Records a kind of effect, and returns its hash.
+    pub(super) fn cover_effect(&mut self, kind: &str) -> u64 {
+        let Some(Coverage { effects, .. }) = &mut self.coverage else { return 0 };
+        let kind = fingerprint(kind);
+        if !effects.contains(&kind) {
+            effects.push(kind);
+        }
+        kind
+    }
+
+    /// Records a message with this description, and returns a hash of its kind.
+    pub(super) fn cover_send(&mut self, node: usize, text: &str) -> u64 {
+        let Some(coverage) = &mut self.coverage else { return 0 };
+        coverage.exploration.sent(node, self.at_ms);
+        self.cover_effect(text.split(|c: char| !c.is_alphabetic()).next().unwrap_or_default())
+    }
+
+    pub(super) fn cover_write(&mut self, node: usize) {
+        if let Some(coverage) = &mut self.coverage {
+            coverage.exploration.wrote(node, self.at_ms);
+            self.cover_effect(WRITE);
+        }
+    }
+
+    /// Records an event, after its effects.
+    pub(super) fn cover(&mut self, node: usize, event: impl Hash) {
+        let Some(Coverage { exploration, effects, writers }) = &mut self.coverage else { return };
+        let (state, event) = (&self.nodes[node], fingerprint((event, &effects)));
+        let is_recent = state.incarnation > 1 && self.at_ms - state.started_ms < RECENT_MS;
+        // No step can follow the heal.
+        if !self.is_healed && !effects.is_empty() {
+            exploration.reach((event, is_recent, self.cut.touches(node), state.disk.is_idle()), self.at_ms);
+            exploration.reach((event, is_recent, writers[node]), self.at_ms);
+        }
+        if effects.contains(&fingerprint(WRITE)) {
+            writers[node] = [writers[node][1], event];
+        }
+        effects.clear();
+    }
+}
+
+/// The kind of a write. It contains a space, so that no message has this kind.
+const WRITE: &str = "disk write";

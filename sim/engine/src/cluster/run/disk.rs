@@ -1,0 +1,145 @@
+//! A node's disk: writes take time, may fail, and are lost or torn in a crash.
+
+use std::collections::VecDeque;
+
+use super::{CRASH, DISK, Due, Input, Origin, Run};
+use crate::cluster::simulation::Rules;
+use crate::cluster::{DiskOf, Event, Machine, System};
+use crate::faults::{CommitOutcome, Store, WriteQueue};
+use crate::history::{Place, WriteOutcome};
+
+pub(super) struct Disk<D> {
+    pub store: Store<Option<D>>,
+    pub queue: WriteQueue<Pending<D>>,
+    /// In place of `queue` under [`Rules::Basic`]: the pending writes, and the time at which the last one is durable.
+    pub sequence: (VecDeque<Pending<D>>, u64),
+    /// The index of the latest step that makes writes fail, and the true time until which they do.
+    pub failing: (usize, u64),
+    /// The longest delay of each active slow-disk fault.
+    pub delays_ms: Vec<u64>,
+    /// Whether the disk was lost or restored since the process last ran.
+    pub is_replaced: bool,
+}
+
+/// A write that is not durable yet.
+pub(super) struct Pending<D> {
+    data: D,
+    origin: Origin,
+    /// The index among the recorded writes.
+    recorded: Option<Place>,
+}
+
+impl<D> Default for Disk<D> {
+    fn default() -> Disk<D> {
+        let (store, queue, sequence) = Default::default();
+        Disk { store, queue, sequence, failing: (0, 0), delays_ms: Vec::new(), is_replaced: false }
+    }
+}
+
+impl<D> Disk<D> {
+    pub(super) fn is_idle(&self) -> bool {
+        self.queue.is_idle() && self.sequence.0.is_empty()
+    }
+
+    /// Accepts writes again after the machine has handled an error.
+    pub(super) fn reopen(&mut self) {
+        if self.queue.is_idle() {
+            self.queue.reopen();
+        }
+    }
+}
+
+impl<S: System> Run<'_, S> {
+    pub(super) fn write(&mut self, node: usize, data: DiskOf<S>) {
+        self.trace(node, format_args!("writes"));
+        self.cover_write(node);
+        let recorded = self.log.as_mut().map(|log| log.writing(node, S::Machine::describe_write(&data)));
+        let origin = Origin { cause: self.log.as_ref().and_then(|log| log.current), ..Origin::default() };
+        let write = Pending { data, origin, recorded };
+        if self.world.rules == Rules::Basic {
+            return self.basic_write(node, write);
+        }
+        if self.nodes[node].disk.queue.push(write) {
+            return self.begin_commit(node);
+        }
+        self.end_write(recorded, WriteOutcome::Failed);
+        self.nodes[node].inbox.push_back(Input { event: None, origin });
+    }
+
+    fn begin_commit(&mut self, node: usize) {
+        let rng = self.rng_at(DISK, node);
+        let state = &mut self.nodes[node];
+        // The queue would key its own draw by the number of earlier commits.
+        let slow_ms = rng.at(0).between(0, state.disk.delays_ms.iter().copied().max().unwrap_or(0));
+        let latency_ms = rng.between(1, self.plan.conditions.commit.ms()) + slow_ms;
+        if let Some(commit) = state.disk.queue.begin_commit(rng, (latency_ms, latency_ms)) {
+            let due = Due::Commit { node, incarnation: state.incarnation, number: commit.number };
+            self.agenda.insert(self.at_ms + commit.duration_ms, due);
+        }
+    }
+
+    pub(super) fn finish_commit(&mut self, node: usize, number: u64) {
+        let disk = &mut self.nodes[node].disk;
+        disk.queue.fails = self.at_ms < disk.failing.1;
+        let outcome = match self.world.rules {
+            Rules::Basic => disk.sequence.0.pop_front().map(|write| CommitOutcome::Durable(vec![write])),
+            Rules::Full => disk.queue.finish_commit(number),
+        };
+        let mut inputs = Vec::new();
+        match outcome {
+            Some(CommitOutcome::Durable(writes)) => {
+                for write in writes {
+                    inputs.push(Input { event: Some(Event::Written), origin: write.origin });
+                    self.store(node, write);
+                }
+            }
+            Some(CommitOutcome::Failed(writes)) => {
+                for write in writes {
+                    inputs.push(Input { event: None, origin: write.origin });
+                    self.end_write(write.recorded, WriteOutcome::Failed);
+                }
+            }
+            None => return,
+        }
+        self.begin_commit(node);
+        self.deliver(node, inputs);
+    }
+
+    fn store(&mut self, node: usize, write: Pending<DiskOf<S>>) {
+        self.apply(node, write.data);
+        self.end_write(write.recorded, WriteOutcome::Durable);
+    }
+
+    fn apply(&mut self, node: usize, data: DiskOf<S>) {
+        let durable = &mut self.nodes[node].disk.store.data;
+        *durable = Some(S::Machine::apply_write(durable.take(), data));
+    }
+
+    /// Ends a process that does not handle write errors. It restarts when the disk works again.
+    pub(super) fn exit_on_write_error(&mut self, node: usize) {
+        let (step, until_ms) = self.nodes[node].disk.failing;
+        self.crash(node, step, until_ms.saturating_sub(self.at_ms).max(1));
+    }
+
+    /// Applies a crash to the pending writes: a prefix of them is durable, and the next one may be torn.
+    pub(super) fn crash_disk(&mut self, node: usize) {
+        let rng = match self.world.rules {
+            Rules::Basic => self.prepare_basic_crash(node),
+            Rules::Full => self.rng_at(CRASH, node),
+        };
+        let crash = self.nodes[node].disk.queue.crash(rng, self.plan.conditions.torn);
+        crash.kept.into_iter().for_each(|write| self.store(node, write));
+        if let Some(write) = crash.torn {
+            let part = S::Machine::tear_write(write.data, rng.at(2));
+            self.end_write(write.recorded, if part.is_some() { WriteOutcome::Torn } else { WriteOutcome::Lost });
+            part.into_iter().for_each(|part| self.apply(node, part));
+        }
+        crash.lost.into_iter().for_each(|write| self.end_write(write.recorded, WriteOutcome::Lost));
+    }
+
+    fn end_write(&mut self, recorded: Option<Place>, outcome: WriteOutcome) {
+        if let Some((log, write)) = self.log.as_mut().zip(recorded) {
+            log.write_ended(write, outcome);
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Records a run in the machine's own terms: the history, the details for the debugger, and which event caused which.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+use serde::Serialize;
+use serde_json::Value;
+
+use super::Origin;
+use crate::cluster::{Event, Machine};
+use crate::faults::Link;
+use crate::history::{Cargo, Carried, Details, Fields, Kind, MOST, Place, Scribe, Weight, WriteOutcome};
+
+/// The maximum length of a value in a sentence, in characters.
+const MAX_VALUE: usize = 60;
+
+pub(in crate::cluster) struct Log {
+    pub scribe: Scribe,
+    pub details: Details,
+    /// The events that machines handled, except timers without consequences.
+    pub handled: Vec<Handled>,
+    /// The index of the event that is being handled. `None` once the list is full.
+    pub current: Option<usize>,
+    pub outages: Vec<Outage>,
+    /// The history entry of each step that was performed, by its index in the plan.
+    pub steps: BTreeMap<usize, Place>,
+    /// The latest fields of each node. They are kept while the node is down.
+    pub fields: Vec<Fields>,
+    /// The present event, as in "after receiving Vote from n2", and that sender.
+    occasion: (String, Option<usize>),
+}
+
+/// An event that a machine handled.
+pub(in crate::cluster) struct Handled {
+    pub node: usize,
+    pub at_ms: u64,
+    /// The number of history entries before the event.
+    pub position: Place,
+    /// The event that sent the message or requested the write.
+    pub cause: Option<usize>,
+    pub message: Option<Place>,
+    /// The event, as in "receives Vote from n2".
+    pub event: String,
+    /// The fields that changed, with the entry that lists them.
+    pub changes: Option<(String, Place)>,
+    pub sent: Vec<Place>,
+    /// Writes and responses, as in "writes term 2".
+    pub effects: Vec<String>,
+}
+
+/// The time from a crash to the restart.
+pub(in crate::cluster) struct Outage {
+    pub node: usize,
+    /// The index of the step that caused the crash.
+    pub step: usize,
+    /// The number of handled events before the crash.
+    pub handled: usize,
+    /// The entries about the crash, lost writes, the restart and the state after it.
+    pub entries: Vec<Place>,
+    is_over: bool,
+}
+
+impl Log {
+    pub(super) fn new(nodes: Vec<String>) -> Log {
+        let (details, handled, current, outages, steps, occasion) = Default::default();
+        let fields = vec![Fields::new(); nodes.len()];
+        Log { scribe: Scribe::new(nodes), details, handled, current, outages, steps, fields, occasion }
+    }
+
+    pub(super) fn started<M: Machine>(&mut self, node: usize, machine: &M, is_replaced: bool) {
+        let (changes, _) = self.observe(node, machine);
+        self.outage_entry(node, Kind::Up { kept: !is_replaced });
+        if let Some(changes) = changes.filter(|_| self.outage(node).is_some()) {
+            let what = format!("the restart changed {changes}");
+            self.outage_entry(node, Kind::Noted { what, weight: Weight::News });
+        }
+        self.outage(node).into_iter().for_each(|outage| outage.is_over = true);
+    }
+
+    pub(super) fn crashed(&mut self, node: usize, step: usize) {
+        self.scribe.holds(node, None);
+        self.details.set_state(node, self.scribe.moment(), Fields::new());
+        self.outages.push(Outage { node, step, handled: self.handled.len(), entries: Vec::new(), is_over: false });
+        self.outage_entry(node, Kind::Down);
+    }
+
+    /// The outage that the node is in.
+    fn outage(&mut self, node: usize) -> Option<&mut Outage> {
+        self.outages.iter_mut().rfind(|outage| outage.node == node).filter(|outage| !outage.is_over)
+    }
+
+    fn outage_entry(&mut self, node: usize, kind: Kind) {
+        let entry = self.scribe.entry(Some(node), kind, Vec::new());
+        self.outage(node).into_iter().for_each(|outage| outage.entries.push(entry));
+    }
+
+    /// Records that a machine is about to handle an event; `None` is a failed write.
+    pub(super) fn handling<M: Machine>(&mut self, node: usize, event: Option<&Event<M>>, origin: Origin) {
+        let history = &self.scribe.history;
+        let mut sender = None;
+        let (event, occasion) = match event {
+            Some(Event::Begins) => ("starts".into(), "at startup".into()),
+            Some(Event::Tick) => ("handles a timer".into(), "after a timer".into()),
+            Some(Event::Written) => ("completes its write".into(), "after a write".into()),
+            None => ("gets a write error".into(), "after a write error".into()),
+            Some(Event::Call { call, .. }) => (format!("receives the request {call:?}"), format!("after {call:?}")),
+            Some(Event::Message { from, message }) => {
+                sender = Some(*from);
+                let text = shortened(&M::describe_message(message), 2 * MAX_VALUE);
+                (format!("receives {text} from {}", history.node(*from)), format!("after receiving {text}"))
+            }
+        };
+        self.occasion = (occasion, sender);
+        self.handled.pop_if(|last| last.changes.is_none() && last.sent.is_empty() && last.effects.is_empty());
+        self.outages.last_mut().into_iter().for_each(|last| last.handled = last.handled.min(self.handled.len()));
+        self.current = (self.handled.len() < MOST).then_some(self.handled.len());
+        let (at_ms, position, Origin { cause, message, .. }) = (self.scribe.now_ms, history.entries.len(), origin);
+        let (changes, sent, effects) = Default::default();
+        let handled = Handled { node, at_ms, position, cause, message, event, changes, sent, effects };
+        self.handled.extend(self.current.map(|_| handled));
+    }
+
+    /// Records what the event changed in the machine.
+    pub(super) fn handled<M: Machine>(&mut self, node: usize, machine: &M) {
+        let (Some(changes), has_new_state) = self.observe(node, machine) else { return };
+        let what = format!("{changes}, {}", self.occasion.0);
+        let kind = match self.occasion.1 {
+            Some(from) if has_new_state => Kind::Merged { from, what, full: false, way: 0 },
+            Some(from) => {
+                Kind::Noted { what: format!("{what} from {}", self.scribe.history.node(from)), weight: Weight::News }
+            }
+            None => Kind::Noted { what, weight: Weight::News },
+        };
+        let entry = self.scribe.entry(Some(node), kind, Vec::new());
+        self.present().into_iter().for_each(|handled| handled.changes = Some((changes.clone(), entry)));
+    }
+
+    /// Records a machine's state. Returns the changes to its fields, and whether its replicated state changed.
+    fn observe<M: Machine>(&mut self, node: usize, machine: &M) -> (Option<String>, bool) {
+        let state = blake3::hash(format!("{:?}", machine.state()).as_bytes());
+        let has_new_state = self.scribe.holds(node, Some(*state.as_bytes()));
+        let fields = machine.inspect();
+        let changes = changes(&self.fields[node], &fields);
+        self.details.set_state(node, self.scribe.moment(), fields.clone());
+        self.fields[node] = fields;
+        (changes, has_new_state)
+    }
+
+    fn present(&mut self) -> Option<&mut Handled> {
+        self.handled.get_mut(self.current?)
+    }
+
+    pub(super) fn sent(&mut self, link: Link, what: String, is_heartbeat: bool) -> Place {
+        let cargo = if is_heartbeat { Cargo::Beat } else { Cargo::Changes };
+        let message = self.scribe.sent(link, Carried { what, cargo, items: Vec::new() }, None);
+        self.present().into_iter().for_each(|handled| handled.sent.push(message));
+        message
+    }
+
+    pub(super) fn writing(&mut self, node: usize, description: Option<String>) -> Place {
+        let effect = format!("writes {}", description.as_deref().unwrap_or("to its disk"));
+        self.present().into_iter().for_each(|handled| handled.effects.push(effect.clone()));
+        let what = description.unwrap_or_else(|| format!("the state {}", self.occasion.0));
+        self.details.begin_write(node, self.scribe.moment(), what)
+    }
+
+    pub(super) fn write_ended(&mut self, index: Place, outcome: WriteOutcome) {
+        self.details.end_write(index, self.scribe.moment(), outcome);
+        let Some(write) = self.details.writes.get(index) else { return };
+        let what = match outcome {
+            WriteOutcome::Durable => return,
+            WriteOutcome::Lost => format!("write lost in the crash: {}", write.what),
+            WriteOutcome::Torn => format!("write torn by the crash: {}", write.what),
+            WriteOutcome::Failed => format!("write failed: {}", write.what),
+        };
+        self.outage_entry(write.node, Kind::Noted { what, weight: Weight::Alarm });
+    }
+
+    pub(super) fn called(&mut self, node: usize, call: &(impl Serialize + Debug)) -> Place {
+        let input = serde_json::to_value(call).unwrap_or_else(|_| Value::String(format!("{call:?}")));
+        self.details.begin_operation(node, self.scribe.moment(), input)
+    }
+
+    pub(super) fn responded(&mut self, operation: Place, call: &impl Debug, answer: &impl Debug, output: Value) {
+        self.details.end_operation(operation, self.scribe.moment(), output);
+        let effect = format!("answers {call:?} with {}", shortened(&format!("{answer:?}"), MAX_VALUE));
+        self.present().into_iter().for_each(|handled| handled.effects.push(effect.clone()));
+    }
+}
+
+/// The differences between two sets of fields, as in `term 1 → 2, vote none → n1`.
+fn changes(before: &Fields, after: &Fields) -> Option<String> {
+    let value =
+        |fields: &Fields, name: &str| fields.iter().find(|field| field.0 == name).map(|field| field.1.clone());
+    let removed = before.iter().filter(|(name, _)| value(after, name).is_none());
+    let changed = after.iter().filter(|field| !before.contains(field)).chain(removed).map(|(name, _)| {
+        let [old, new] = [before, after].map(|fields| value(fields, name).unwrap_or_else(|| "unset".into()));
+        let [old, new] = differing_parts(&old, &new);
+        format!("{name} {old} → {new}")
+    });
+    Some(changed.collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+}
+
+/// Shortens two long values so that their first difference remains visible.
+fn differing_parts(old: &str, new: &str) -> [String; 2] {
+    let is_long = old.chars().count().max(new.chars().count()) > MAX_VALUE;
+    let common = old.chars().zip(new.chars()).take_while(|(one, other)| one == other).count();
+    let skipped = if is_long { common.saturating_sub(MAX_VALUE / 4) } else { 0 };
+    let prefix = if skipped > 0 { "…" } else { "" };
+    [old, new]
+        .map(|text| format!("{prefix}{}", shortened(&text.chars().skip(skipped).collect::<String>(), MAX_VALUE)))
+}
+
+pub(in crate::cluster) fn shortened(text: &str, max: usize) -> String {
+    match text.char_indices().nth(max) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}

@@ -1,0 +1,280 @@
+//! One run of a simulated cluster: its state and its event loop. A run is a pure function of the plan.
+
+mod basic;
+mod coverage;
+mod disk;
+mod log;
+mod network;
+mod process;
+mod recovery;
+mod steps;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::{Arguments, Write as _};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+pub(super) use log::{Handled, Log, Outage, shortened};
+
+use super::{CallOf, Check, Event, Machine, Request, Schedule, Simulation, System, Trigger};
+use crate::agenda::Agenda;
+use crate::chance::KeyedRng;
+use crate::failure::Failure;
+use crate::faults::{Clock, Link, LinkFaults, Pause};
+use crate::history::{Kind, Place};
+use crate::search::Exploration;
+use crate::world::{Counts, Reseed, Step, Verdict};
+
+/// Keys that keep the random draws for different purposes independent of each other.
+const LINK: u64 = 10;
+const DISK: u64 = 11;
+const CRASH: u64 = 12;
+const BOOT: u64 = 13;
+const PROBE: u64 = 14;
+
+/// What a run records besides its verdict.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Record {
+    Nothing,
+    History,
+    Trace,
+    Coverage,
+}
+
+/// The results of a run.
+pub(super) struct Finished {
+    pub verdict: Verdict,
+    pub log: Option<Log>,
+    pub exploration: Option<Exploration>,
+}
+
+/// A future event. `incarnation` keeps the events of a crashed process from reaching its successor.
+enum Due<M: Machine> {
+    Step(usize),
+    Start(usize),
+    Timer { node: usize, incarnation: u32 },
+    Arrival { to: usize, input: Input<M> },
+    Commit { node: usize, incarnation: u32, number: u64 },
+    FaultEnd(steps::FaultEnd),
+}
+
+/// An event on its way to a machine.
+struct Input<M: Machine> {
+    /// `None` is a failed write.
+    event: Option<Event<M>>,
+    origin: Origin,
+}
+
+/// Where an input comes from.
+#[derive(Clone, Copy, Default)]
+struct Origin {
+    /// The handled event that caused it, as an index into [`Log::handled`].
+    cause: Option<usize>,
+    /// The message in the history.
+    message: Option<Place>,
+    /// A hash of the kind of message, for coverage.
+    kind: u64,
+}
+
+/// Everything about a node except its machine.
+struct Node<M: Machine> {
+    incarnation: u32,
+    started_ms: u64,
+    disk: disk::Disk<M::Disk>,
+    clock: Clock,
+    drift_ppm: i64,
+    pause: Pause<Input<M>>,
+    /// The inputs that the machine handles next.
+    inbox: VecDeque<Input<M>>,
+    /// The crashes that wait for an event, each with the index of its step and its length.
+    armed: Vec<(Trigger, usize, u64)>,
+    /// The last millisecond in which the node handled an event, and how many more events it handled then.
+    busy: (u64, u32),
+    has_answered_probe: bool,
+}
+
+/// A request that has no response yet.
+struct Open<C> {
+    request: Request<C>,
+    is_probe: bool,
+    /// The request's entry in the history, and its index among the operations.
+    recorded: Option<(Place, Place)>,
+}
+
+struct Run<'a, S: System> {
+    world: &'a Simulation<S>,
+    plan: &'a Schedule<CallOf<S>>,
+    rng: KeyedRng,
+    reseed: Option<Reseed>,
+    at_ms: u64,
+    is_healed: bool,
+    /// The machine of each node that is up.
+    machines: Vec<Option<S::Machine>>,
+    nodes: Vec<Node<S::Machine>>,
+    agenda: Agenda<Due<S::Machine>>,
+    cut: LinkFaults,
+    sent: u64,
+    /// The number of messages on each link in the present millisecond.
+    burst: BTreeMap<Link, u64>,
+    open: BTreeMap<u64, Open<CallOf<S>>>,
+    has_successful_probe: bool,
+    check: Box<dyn Check<S::Machine>>,
+    failure: Option<Failure>,
+    counts: Counts,
+    trace: blake3::Hasher,
+    /// The buffer for one line of the trace.
+    line: String,
+    steps: Option<Vec<Step>>,
+    log: Option<Log>,
+    coverage: Option<coverage::Coverage>,
+}
+
+/// Runs a plan.
+pub(super) fn run<S: System>(
+    world: &Simulation<S>,
+    plan: &Schedule<CallOf<S>>,
+    record: Record,
+    reseed: Option<Reseed>,
+) -> Finished {
+    let mut run = Run::new(world, plan, record, reseed);
+    let played = catch_unwind(AssertUnwindSafe(|| run.play()));
+    let converged_ms = played.unwrap_or_else(|panic| {
+        run.fail("panic", None, panic_message(&*panic));
+        None
+    });
+    if let Some(Failure { check, node, what, .. }) = run.failure.clone() {
+        run.note(node, || Kind::Failed { check, what });
+    }
+    let verdict = Verdict {
+        trace: *run.trace.finalize().as_bytes(),
+        counts: run.counts,
+        converged_ms,
+        reached: Vec::new(),
+        history: run.log.as_mut().map(|log| Box::new(std::mem::take(&mut log.scribe.history))),
+        steps: run.steps.unwrap_or_default(),
+        failure: run.failure,
+    };
+    Finished { verdict, log: run.log, exploration: run.coverage.map(|coverage| coverage.exploration) }
+}
+
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+    text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without a message".into())
+}
+
+impl<'a, S: System> Run<'a, S> {
+    fn new(world: &'a Simulation<S>, plan: &'a Schedule<CallOf<S>>, record: Record, reseed: Option<Reseed>) -> Self {
+        let node = |_| Node {
+            incarnation: 0,
+            started_ms: 0,
+            disk: disk::Disk::default(),
+            clock: Clock::default(),
+            drift_ppm: 0,
+            pause: Pause::default(),
+            inbox: VecDeque::new(),
+            armed: Vec::new(),
+            busy: (0, 0),
+            has_answered_probe: false,
+        };
+        Run {
+            world,
+            plan,
+            rng: KeyedRng::of(plan.seed, 2),
+            reseed,
+            at_ms: 0,
+            is_healed: false,
+            machines: plan.nodes.iter().map(|_| None).collect(),
+            nodes: plan.nodes.iter().map(node).collect(),
+            agenda: Agenda::default(),
+            cut: LinkFaults::default(),
+            sent: 0,
+            burst: BTreeMap::new(),
+            open: BTreeMap::new(),
+            has_successful_probe: false,
+            check: world.system.check(),
+            failure: None,
+            counts: Counts::default(),
+            trace: blake3::Hasher::new(),
+            line: String::new(),
+            steps: (record == Record::Trace).then(Vec::new),
+            log: (record == Record::History).then(|| Log::new(plan.nodes.clone())),
+            coverage: (record == Record::Coverage).then(|| coverage::Coverage::new(plan.nodes.len())),
+        }
+    }
+
+    /// Plays the plan to its end. Returns the time that the nodes took to converge after the last fault, if they did.
+    fn play(&mut self) -> Option<u64> {
+        (0..self.nodes.len()).for_each(|node| self.agenda.insert(0, Due::Start(node)));
+        for (index, step) in self.plan.steps.iter().enumerate() {
+            self.agenda.insert(step.at.ms(), Due::Step(index));
+        }
+        self.run_until(self.plan.heal_ms())?;
+        self.heal();
+        self.recover()
+    }
+
+    /// Runs all events up to this time. Returns `None` once something has failed.
+    fn run_until(&mut self, end_ms: u64) -> Option<()> {
+        while self.failure.is_none() && self.agenda.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
+            let (at_ms, due) = self.agenda.pop()?;
+            self.advance(at_ms);
+            self.dispatch(due);
+        }
+        self.failure.is_none().then(|| self.advance(end_ms))
+    }
+
+    fn advance(&mut self, at_ms: u64) {
+        if at_ms != self.at_ms {
+            self.burst.clear();
+        }
+        self.at_ms = at_ms;
+        if let Some(reseed) = self.reseed.take_if(|reseed| reseed.at_ms <= at_ms) {
+            self.rng = self.rng.at(reseed.salt);
+        }
+        if let Some(log) = &mut self.log {
+            log.scribe.now_ms = at_ms;
+        }
+    }
+
+    fn dispatch(&mut self, due: Due<S::Machine>) {
+        match due {
+            Due::Step(index) => self.perform(index),
+            Due::Start(node) => self.start(node),
+            Due::Timer { node, incarnation } if self.nodes[node].incarnation == incarnation => {
+                self.deliver(node, [Input { event: Some(Event::Tick), origin: Origin::default() }]);
+            }
+            Due::Commit { node, incarnation, number } if self.nodes[node].incarnation == incarnation => {
+                self.finish_commit(node, number);
+            }
+            Due::Timer { .. } | Due::Commit { .. } => {}
+            Due::Arrival { to, input } => self.arrive(to, input),
+            Due::FaultEnd(end) => self.end_fault(end),
+        }
+    }
+
+    /// The source of a random draw at one node. It depends on the time and not on a counter, so that deleting a step
+    /// does not shift later draws.
+    fn rng_at(&self, purpose: u64, node: usize) -> KeyedRng {
+        self.rng.at(purpose).at(node as u64).at(self.at_ms)
+    }
+
+    /// Adds what a node did to the trace.
+    fn trace(&mut self, node: usize, what: Arguments<'_>) {
+        self.line.clear();
+        // Only a faulty `Debug` implementation can fail here, and it fails in every run alike.
+        write!(self.line, "{:>4}.{:03} n{} {what}", self.at_ms / 1000, self.at_ms % 1000, node + 1).ok();
+        self.trace.update(self.line.as_bytes());
+        if let Some(steps) = &mut self.steps {
+            steps.push(Step { what: self.line.clone(), hash: *self.trace.finalize().as_bytes() });
+        }
+    }
+
+    /// Adds an entry to the history, if there is one.
+    fn note(&mut self, node: Option<usize>, kind: impl FnOnce() -> Kind) -> Option<Place> {
+        Some(self.log.as_mut()?.scribe.entry(node, kind(), Vec::new()))
+    }
+
+    fn fail(&mut self, check: &'static str, node: Option<usize>, what: String) {
+        let at_ms = self.at_ms;
+        self.failure.get_or_insert(Failure { check, at_ms, node, what });
+    }
+}

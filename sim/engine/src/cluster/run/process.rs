@@ -1,0 +1,182 @@
+//! The process on a node: it starts, handles events, has its effects carried out, and crashes.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use super::{BOOT, Due, Input, Open, Origin, Run, panic_message};
+use crate::cluster::simulation::Rules;
+use crate::cluster::{CallOf, Effect, Event, Machine, Nodes, Request, System, Trigger};
+use crate::history::{Kind, Place};
+
+/// A node that handles more events than this within one millisecond is in an endless loop.
+const MAX_EVENTS_AT_ONCE: u32 = 10_000;
+
+impl<S: System> Run<'_, S> {
+    pub(super) fn start(&mut self, node: usize) {
+        if self.machines[node].is_some() {
+            return;
+        }
+        let (place, disk) = ((node, self.nodes.len()), self.nodes[node].disk.store.data.clone());
+        let system = self.world.system.seeded(self.rng_at(BOOT, node).word());
+        let machine = match catch_unwind(AssertUnwindSafe(|| system.begin(place, disk, self.world.bug))) {
+            Ok(machine) => machine,
+            Err(panic) => return self.panicked(node, &*panic),
+        };
+        let state = &mut self.nodes[node];
+        state.incarnation += 1;
+        state.started_ms = self.at_ms;
+        let is_replaced = std::mem::take(&mut state.disk.is_replaced);
+        if let Some(log) = &mut self.log {
+            log.started(node, &machine, is_replaced);
+        }
+        self.machines[node] = Some(machine);
+        self.deliver(node, [Input { event: Some(Event::Begins), origin: Origin::default() }]);
+    }
+
+    /// Kills the process because of the step with this index, and schedules its restart.
+    pub(super) fn crash(&mut self, node: usize, step: usize, lasts_ms: u64) {
+        if self.machines[node].take().is_some() {
+            if let Some(log) = &mut self.log {
+                log.crashed(node, step);
+            }
+            self.crash_disk(node);
+            let state = &mut self.nodes[node];
+            state.incarnation += 1;
+            state.pause.end_all();
+            state.inbox.clear();
+        }
+        self.agenda.insert(self.at_ms + lasts_ms, Due::Start(node));
+    }
+
+    /// Sends a client's request, whose entry in the history is `entry`. A node that is down refuses the connection.
+    pub(super) fn call(&mut self, node: usize, call: CallOf<S>, entry: Option<Place>, is_probe: bool) {
+        self.counts.calls += 1;
+        if self.machines[node].is_none() {
+            return;
+        }
+        let number = self.counts.calls;
+        let request = Request { number, node, at_ms: self.at_ms, call: call.clone() };
+        self.check.on_request(&request);
+        let recorded = entry.zip(self.log.as_mut().map(|log| log.called(node, &call)));
+        self.open.insert(number, Open { request, is_probe, recorded });
+        self.deliver(node, [Input { event: Some(Event::Call { number, call }), origin: Origin::default() }]);
+    }
+
+    /// Passes inputs to a machine in order, or queues them while it is paused.
+    pub(super) fn deliver(&mut self, node: usize, inputs: impl IntoIterator<Item = Input<S::Machine>>) {
+        let state = &mut self.nodes[node];
+        state.inbox.extend(inputs.into_iter().filter_map(|input| state.pause.admit(input)));
+        while let Some(input) = self.nodes[node].inbox.pop_front().filter(|_| self.failure.is_none()) {
+            self.handle(node, input);
+        }
+    }
+
+    fn handle(&mut self, node: usize, Input { event, origin }: Input<S::Machine>) {
+        let state = &mut self.nodes[node];
+        let Some(machine) = self.machines[node].as_mut() else { return };
+        state.busy = (self.at_ms, if state.busy.0 == self.at_ms { state.busy.1 + 1 } else { 0 });
+        if state.busy.1 > MAX_EVENTS_AT_ONCE {
+            return self.fail(
+                "world",
+                Some(node),
+                "the node is stuck in an event loop without advancing time".into(),
+            );
+        }
+        self.counts.events += 1;
+        self.counts.ticks += u64::from(matches!(event, Some(Event::Tick)));
+        let now_ms = state.clock.read(self.at_ms);
+        let (kind, is_written) = (event.as_ref().map(std::mem::discriminant), matches!(event, Some(Event::Written)));
+        if let Some(log) = &mut self.log {
+            log.handling(node, event.as_ref(), origin);
+        }
+        let effects = catch_unwind(AssertUnwindSafe(|| match event {
+            Some(event) => Some(machine.handle(now_ms, event)),
+            None => machine.write_failed(now_ms),
+        }));
+        let effects = match effects {
+            Ok(Some(effects)) => effects,
+            Ok(None) => return self.exit_on_write_error(node),
+            Err(panic) => return self.panicked(node, &*panic),
+        };
+        if kind.is_none() {
+            state.disk.reopen();
+        }
+        if let Some(log) = &mut self.log {
+            log.handled(node, machine);
+        }
+        let crash = state.armed.iter().position(|(trigger, ..)| is_triggered(*trigger, is_written, &effects));
+        effects.into_iter().for_each(|effect| self.carry_out(node, effect));
+        self.cover(node, (kind, origin.kind));
+        self.check_invariants(node);
+        if let Some(index) = crash.filter(|_| self.failure.is_none()) {
+            let (_, step, lasts_ms) = self.nodes[node].armed.remove(index);
+            self.crash(node, step, lasts_ms);
+        }
+    }
+
+    fn panicked(&mut self, node: usize, panic: &(dyn std::any::Any + Send)) {
+        self.fail("panic", (self.world.rules == Rules::Full).then_some(node), panic_message(panic));
+    }
+
+    fn check_invariants(&mut self, node: usize) {
+        let (Some(machine), states) = (&self.machines[node], &self.nodes) else { return };
+        let nodes = Nodes {
+            at_ms: self.at_ms,
+            active: (node, machine),
+            names: &self.plan.nodes,
+            machines: &self.machines,
+            disks: &|node| states.get(node)?.disk.store.data.as_ref(),
+        };
+        if let Err(what) = self.check.invariants(&nodes) {
+            self.fail("invariant", Some(node), what);
+        }
+    }
+
+    fn carry_out(&mut self, node: usize, effect: Effect<S::Machine>) {
+        match effect {
+            Effect::Send { to, message } => self.send((node, to), message),
+            Effect::Wake { at_ms } => {
+                let incarnation = self.nodes[node].incarnation;
+                self.agenda.insert(self.timer_ms(node, at_ms), Due::Timer { node, incarnation });
+            }
+            Effect::Write(data) => self.write(node, data),
+            Effect::Answer { number, answer } => self.answer(node, number, &answer),
+        }
+    }
+
+    /// The true time of a timer that is set for this reading of the node's clock. Later jumps do not move a timer.
+    fn timer_ms(&self, node: usize, reading_ms: u64) -> u64 {
+        let clock = &self.nodes[node].clock;
+        if self.world.rules == Rules::Basic {
+            return self.basic_timer_ms(node, reading_ms);
+        }
+        let while_frozen = || self.at_ms.saturating_add(reading_ms - clock.read(self.at_ms));
+        clock.time_of(reading_ms, self.at_ms).unwrap_or_else(while_frozen)
+    }
+
+    fn answer(&mut self, node: usize, number: u64, answer: &<S::Machine as Machine>::Answer) {
+        self.trace(node, format_args!("answers {answer:?}"));
+        self.cover_effect("response");
+        let Some(Open { request, is_probe, recorded }) = self.open.remove(&number) else { return };
+        if let Some((log, (entry, operation))) = self.log.as_mut().zip(recorded) {
+            let what = format!("{:?}: {answer:?}", request.call);
+            log.responded(operation, &request.call, answer, S::Machine::export_answer(answer));
+            log.scribe.entry(Some(node), Kind::Answer { what, step: Some(entry) }, Vec::new());
+        }
+        if is_probe {
+            self.nodes[request.node].has_answered_probe = true;
+            self.has_successful_probe |= self.world.system.is_success(answer);
+        }
+        if let Err(what) = self.check.on_response(&request, self.at_ms, answer) {
+            self.fail("answers", Some(node), what);
+        }
+    }
+}
+
+fn is_triggered<M: Machine>(trigger: Trigger, is_written: bool, effects: &[Effect<M>]) -> bool {
+    match trigger {
+        Trigger::Written => is_written,
+        Trigger::Write => effects.iter().any(|effect| matches!(effect, Effect::Write(_))),
+        Trigger::Send => effects.iter().any(|effect| matches!(effect, Effect::Send { .. })),
+        Trigger::Response => effects.iter().any(|effect| matches!(effect, Effect::Answer { .. })),
+    }
+}

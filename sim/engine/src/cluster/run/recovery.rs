@@ -1,0 +1,144 @@
+//! The liveness phase after all faults have ended: convergence, probes, and the final check.
+
+use super::{PROBE, Run};
+use crate::cluster::simulation::Rules;
+use crate::cluster::{Machine, System};
+use crate::history::Kind;
+
+/// The time between two checks whether the nodes agree.
+const POLL_MS: u64 = 50;
+/// The time that nodes get to move on from a state that fails the final check. Restarted nodes may agree on an empty
+/// state until they have elected a leader.
+const GRACE_MS: u64 = 5000;
+
+type StateOf<S> = <<S as System>::Machine as Machine>::State;
+
+impl<S: System> Run<'_, S> {
+    /// Requires the cluster to recover. Returns the time that the nodes took to converge, if they did.
+    pub(super) fn recover(&mut self) -> Option<u64> {
+        if self.world.rules == Rules::Basic {
+            return self.await_final_state(0);
+        }
+        let (liveness, healed_ms) = (self.world.liveness, self.at_ms);
+        let idle_ms = if liveness.converges_when_idle { Some(self.await_agreement()? - healed_ms) } else { None };
+        self.await_responses()?;
+        let final_ms = self.await_final_state(liveness.stable_for.ms())?;
+        Some(idle_ms.unwrap_or(final_ms))
+    }
+
+    /// The state of all nodes, if they are up and agree.
+    fn agreed_state(&self) -> Option<StateOf<S>> {
+        let mut states = self.machines.iter().map(|machine| machine.as_ref().map(Machine::state));
+        let first = states.next()??;
+        states.all(|state| state.as_ref() == Some(&first)).then_some(first)
+    }
+
+    /// Runs until the nodes agree, and returns that time.
+    fn await_agreement(&mut self) -> Option<u64> {
+        let deadline_ms = self.at_ms + self.world.liveness.deadline.ms();
+        while self.at_ms < deadline_ms {
+            self.run_until(self.at_ms + POLL_MS)?;
+            if self.agreed_state().is_some() {
+                return Some(self.at_ms);
+            }
+        }
+        self.fail_agreement("have not converged", "the last fault");
+        None
+    }
+
+    /// Sends probes until every node has answered one, and one has succeeded.
+    fn await_responses(&mut self) -> Option<()> {
+        let liveness = self.world.liveness;
+        let (deadline_ms, mut retry_ms) = (self.at_ms + liveness.deadline.ms(), self.at_ms);
+        let silent = |run: &Self| run.nodes.iter().position(|node| !node.has_answered_probe);
+        while silent(self).is_some() || !self.has_successful_probe {
+            if self.at_ms >= deadline_ms {
+                let waited = liveness.deadline;
+                let what = match silent(self) {
+                    Some(_) => format!("the node did not answer any request for {waited}, with all faults ended"),
+                    None => format!("no request succeeded on any node for {waited}, with all faults ended"),
+                };
+                self.fail("liveness", silent(self), what);
+                return None;
+            }
+            if self.at_ms >= retry_ms {
+                retry_ms = self.at_ms + liveness.retry.ms();
+                if !self.send_probes() {
+                    break;
+                }
+            }
+            self.run_until(self.at_ms + POLL_MS)?;
+        }
+        Some(())
+    }
+
+    /// Returns false if the system has no probes.
+    fn send_probes(&mut self) -> bool {
+        for node in 0..self.nodes.len() {
+            if self.nodes[node].has_answered_probe && self.has_successful_probe || self.failure.is_some() {
+                continue;
+            }
+            let Some(call) = self.world.system.probe(self.rng_at(PROBE, node)) else { return false };
+            let entry =
+                self.note(Some(node), || Kind::Step { title: format!("{call:?}"), fault: false, asked: true });
+            self.call(node, call, entry, true);
+        }
+        true
+    }
+
+    /// Runs until the nodes have agreed for this long on a state that passes the final check. Returns the time from
+    /// the heal to the start of that agreement.
+    fn await_final_state(&mut self, stable_ms: u64) -> Option<u64> {
+        let mut deadline_ms = self.at_ms + self.world.liveness.deadline.ms() + stable_ms;
+        let (mut since_ms, mut has_agreed) = (None, false);
+        // The last state that failed the check, the reason, and the result of this function at that time.
+        let mut rejected: Option<(StateOf<S>, String, u64)> = None;
+        while self.at_ms < deadline_ms {
+            self.run_until(self.at_ms + POLL_MS)?;
+            let Some(state) = self.agreed_state() else {
+                since_ms = None;
+                continue;
+            };
+            has_agreed = true;
+            let since_ms = *since_ms.get_or_insert(self.at_ms);
+            let is_stable = self.at_ms - since_ms >= stable_ms && self.nodes.iter().all(|node| node.disk.is_idle());
+            if !is_stable || rejected.as_ref().is_some_and(|(known, ..)| *known == state) {
+                continue;
+            }
+            let after_ms = if stable_ms == 0 { self.at_ms } else { since_ms } - self.plan.heal_ms();
+            self.note(None, || Kind::Converged { after_ms });
+            if rejected.is_none() {
+                self.report_unanswered()?;
+                deadline_ms = self.at_ms + GRACE_MS;
+            }
+            match self.check.end(&state) {
+                Ok(()) => return Some(after_ms),
+                Err(what) => rejected = Some((state, what, after_ms)),
+            }
+        }
+        if let Some((_, what, after_ms)) = rejected {
+            self.fail("end", None, what);
+            return Some(after_ms);
+        }
+        let since = if self.has_successful_probe { "the last request" } else { "the last fault" };
+        self.fail_agreement(if has_agreed { "have no lasting agreement" } else { "have not converged" }, since);
+        None
+    }
+
+    fn report_unanswered(&mut self) -> Option<()> {
+        let mut requests = self.open.values().map(|open| &open.request);
+        let refused = requests.find_map(|request| Some((request.node, self.check.on_unanswered(request).err()?)));
+        let Some((node, what)) = refused else { return Some(()) };
+        self.fail("answers", Some(node), what);
+        None
+    }
+
+    fn fail_agreement(&mut self, problem: &str, since: &str) {
+        let states = self.machines.iter().zip(&self.plan.nodes).map(|(machine, name)| match machine {
+            Some(machine) => format!("{name} has {:?}", machine.state()),
+            None => format!("{name} is down"),
+        });
+        let (states, waited_ms) = (states.collect::<Vec<_>>().join(", "), self.world.liveness.deadline.ms());
+        self.fail("agreement", None, format!("the nodes {problem} {waited_ms} ms after {since}: {states}"));
+    }
+}

@@ -1,0 +1,188 @@
+//! Performs the steps of a plan, and ends their faults.
+
+use super::{Due, Run};
+use crate::cluster::simulation::Rules;
+use crate::cluster::{Action, CallOf, System};
+use crate::faults::{self, Clock, Link};
+use crate::history::{Kind, Place, Weight};
+use crate::report::skipped;
+use crate::span::Span;
+
+/// Each node has one backup.
+const BACKUP: &str = "latest";
+
+/// The end of a fault.
+pub(super) enum FaultEnd {
+    Cut { links: Vec<Link>, number: u64 },
+    Pause { node: usize, number: u64 },
+    Freeze { node: usize, number: u64 },
+    SlowDisk { node: usize, by_ms: u64 },
+}
+
+impl<S: System> Run<'_, S> {
+    pub(super) fn perform(&mut self, index: usize) {
+        let (plan, step) = (self.plan, &self.plan.steps[index]);
+        let node = step.on.as_ref().and_then(|name| plan.index_of(name));
+        let (fault, asked) = (step.action.is_fault(), matches!(step.action, Action::Call(_)));
+        if node.is_none() && !step.action.is_between_nodes() {
+            return;
+        }
+        self.counts.faults += u64::from(fault);
+        let entry = self.note(node, || Kind::Step { title: step.action.to_string(), fault, asked });
+        if let Some((log, entry)) = self.log.as_mut().zip(entry) {
+            log.steps.insert(index, entry);
+        }
+        let indices = |names: &[String]| names.iter().filter_map(|name| plan.index_of(name)).collect::<Vec<_>>();
+        match (&step.action, node) {
+            (Action::Partition { groups, lasts }, _) => {
+                let groups: Vec<_> = groups.iter().map(|group| indices(group)).collect();
+                let is_grouped = |node: &usize| groups.iter().any(|group| group.contains(node));
+                let mut links = faults::partition(&groups, self.nodes.len());
+                links.retain(|(from, to)| is_grouped(from) && is_grouped(to));
+                self.cut(links, *lasts);
+            }
+            (Action::OneWay { from, to, lasts }, _) => {
+                self.cut(faults::one_way(&indices(from), &indices(to)), *lasts)
+            }
+            (action, Some(node)) => self.perform_on(node, action, index, entry),
+            (_, None) => {}
+        }
+    }
+
+    fn perform_on(&mut self, node: usize, action: &Action<CallOf<S>>, index: usize, entry: Option<Place>) {
+        let (at_ms, state) = (self.at_ms, &mut self.nodes[node]);
+        match action {
+            Action::Call(call) => self.call(node, call.clone(), entry, false),
+            Action::Crash(lasts) => self.crash(node, index, lasts.ms()),
+            Action::CrashAfter { next, lasts } => state.armed.push((*next, index, lasts.ms())),
+            Action::Pause(_) if self.machines[node].is_none() => self.skip(node, action, entry, "the node is down"),
+            Action::Pause(lasts) => {
+                let (was_paused, number) = (state.pause.is_paused(), state.pause.begin());
+                self.end_after(*lasts, FaultEnd::Pause { node, number });
+                if !was_paused {
+                    self.note(Some(node), || Kind::Paused);
+                }
+            }
+            Action::Isolate(lasts) => {
+                let mut links = faults::isolate(node, self.nodes.len());
+                links.extend((self.world.rules == Rules::Basic).then_some((node, node)));
+                self.cut(links, *lasts);
+            }
+            Action::Clock(by) => {
+                let ppm = state.drift_ppm;
+                self.set_clock(node, by.0, ppm);
+                self.note(Some(node), || Kind::Clock { offset_ms: by.0, jumped: true });
+            }
+            Action::Drift(ppm) => self.set_clock(node, self.offset_ms(node), *ppm),
+            Action::FreezeClock(lasts) => {
+                let number = state.clock.freeze(at_ms);
+                self.end_after(*lasts, FaultEnd::Freeze { node, number });
+            }
+            Action::SlowDisk { by, lasts } => {
+                state.disk.delays_ms.push(by.ms());
+                self.end_after(*lasts, FaultEnd::SlowDisk { node, by_ms: by.ms() });
+            }
+            Action::FailWrites(lasts) => state.disk.failing = (index, state.disk.failing.1.max(at_ms + lasts.ms())),
+            Action::BackUp => state.disk.store.back_up(BACKUP),
+            Action::Restore(_) if !state.disk.store.has_backup(BACKUP) => self.skip(node, action, entry, "no backup"),
+            Action::LoseDisk(lasts) | Action::Restore(lasts) => {
+                self.crash(node, index, lasts.ms());
+                let disk = &mut self.nodes[node].disk;
+                disk.is_replaced = true;
+                match action {
+                    Action::Restore(_) => drop(disk.store.restore(BACKUP)),
+                    _ => disk.store.lose(),
+                }
+            }
+            Action::Partition { .. } | Action::OneWay { .. } => {}
+        }
+    }
+
+    fn skip(&mut self, node: usize, action: &Action<CallOf<S>>, entry: Option<Place>, reason: &str) {
+        if let Some(step) = entry {
+            let why = format!("{}{reason}", skipped::PREFIX);
+            self.note(Some(node), || Kind::Vain { what: action.to_string(), why, step });
+        }
+    }
+
+    fn cut(&mut self, links: Vec<Link>, lasts: Span) {
+        self.cut.add(&links);
+        let between_nodes = || links.iter().copied().filter(|(from, to)| from != to).collect();
+        let number = self.log.as_mut().map_or(0, |log| log.scribe.cut(None, between_nodes()));
+        self.end_after(lasts, FaultEnd::Cut { links, number });
+    }
+
+    fn offset_ms(&self, node: usize) -> i64 {
+        self.nodes[node].clock.read(self.at_ms) as i64 - self.at_ms as i64
+    }
+
+    /// Gives a clock this offset now, and this drift from now on. This ends a freeze.
+    fn set_clock(&mut self, node: usize, offset_ms: i64, drift_ppm: i64) {
+        let state = &mut self.nodes[node];
+        let drifted_ms = Clock::new(0, 0, drift_ppm).read(self.at_ms) as i64 - self.at_ms as i64;
+        let faults = state.clock.steps;
+        state.clock = match self.world.rules {
+            Rules::Basic => Clock::default(),
+            Rules::Full => Clock::new(0, offset_ms - drifted_ms, drift_ppm),
+        };
+        state.clock.steps = faults;
+        state.clock.step(if self.world.rules == Rules::Basic { offset_ms } else { 0 });
+        state.drift_ppm = drift_ppm;
+    }
+
+    fn end_after(&mut self, lasts: Span, end: FaultEnd) {
+        self.agenda.insert(self.at_ms + lasts.ms(), Due::FaultEnd(end));
+    }
+
+    pub(super) fn end_fault(&mut self, end: FaultEnd) {
+        if self.is_healed {
+            return;
+        }
+        match end {
+            FaultEnd::Cut { links, number } => {
+                self.cut.remove(&links);
+                self.note(None, || Kind::Mended { cut: Some(number) });
+            }
+            FaultEnd::Pause { node, number } => {
+                if let Some(queued) = self.nodes[node].pause.end(number) {
+                    self.note(Some(node), || Kind::Resumed);
+                    self.deliver(node, queued);
+                }
+            }
+            FaultEnd::Freeze { node, number } => {
+                if self.nodes[node].clock.end_fault(Some(number)) {
+                    self.note(Some(node), || Kind::Noted {
+                        what: "the clock runs again".into(),
+                        weight: Weight::News,
+                    });
+                }
+            }
+            FaultEnd::SlowDisk { node, by_ms } => {
+                let delays_ms = &mut self.nodes[node].disk.delays_ms;
+                delays_ms.iter().position(|delay_ms| *delay_ms == by_ms).map(|index| delays_ms.swap_remove(index));
+            }
+        }
+    }
+
+    /// Ends all faults: every node runs, every link and disk works, and every clock is correct.
+    pub(super) fn heal(&mut self) {
+        self.is_healed = true;
+        self.note(None, || Kind::Heal);
+        self.note(None, || Kind::Mended { cut: None });
+        self.cut.clear();
+        for node in 0..self.nodes.len() {
+            if self.offset_ms(node) != 0 {
+                self.note(Some(node), || Kind::Clock { offset_ms: 0, jumped: false });
+            }
+            let state = &mut self.nodes[node];
+            (state.clock, state.disk.failing.1) = (Clock::default(), 0);
+            state.disk.delays_ms.clear();
+            state.armed.clear();
+            if let Some(queued) = state.pause.end_all() {
+                self.note(Some(node), || Kind::Resumed);
+                self.deliver(node, queued);
+            }
+            self.start(node);
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The simulated cluster as a [`World`], with its settings.
+
+use super::run::{Record, run};
+use super::{CallOf, FaultMix, Schedule, System, branch, story};
+use crate::history::Details;
+use crate::search::{Branch, Exploration};
+use crate::span::Span;
+use crate::world::{Bug, Build, Inspection, Reseed, RunMode, Verdict, World};
+
+/// A cluster of a system's nodes, with simulated network, clocks and disks.
+///
+/// A run injects the faults of its plan, ends them all, and then requires the cluster to recover; see [`Liveness`].
+#[derive(Clone, Debug)]
+pub struct Simulation<S> {
+    pub(super) system: S,
+    pub(super) bug: Option<&'static str>,
+    pub(super) rules: Rules,
+    pub(super) mix: FaultMix,
+    pub(super) liveness: Liveness,
+    pub(super) build: Build,
+}
+
+/// Which world a run belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rules {
+    /// [`Cluster`](super::Cluster): fixed random draws, no probes, and the first correct agreement ends the run.
+    Basic,
+    Full,
+}
+
+/// How the cluster must recover after all faults have ended. There are three phases: the nodes converge without
+/// requests; every node answers a [probe](System::probe), and at least one probe succeeds; the nodes converge again,
+/// and their agreement lasts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Liveness {
+    /// The time limit of each phase. The default is 30 s.
+    pub deadline: Span,
+    /// The time after which a node that has not answered receives another probe. The default is 500 ms.
+    pub retry: Span,
+    /// How long the final agreement must last. The default is 1 s.
+    pub stable_for: Span,
+    /// Whether the first phase applies. Set it to false if replicas catch up only when clients send requests.
+    pub converges_when_idle: bool,
+}
+
+impl Default for Liveness {
+    fn default() -> Liveness {
+        Liveness {
+            deadline: Span::of_ms(30_000),
+            retry: Span::of_ms(500),
+            stable_for: Span::of_ms(1000),
+            converges_when_idle: true,
+        }
+    }
+}
+
+impl<S> Simulation<S> {
+    /// Creates the simulation of a system, with the default settings and without a mutant.
+    pub fn new(system: S) -> Simulation<S> {
+        let (mix, liveness, build) = Default::default();
+        Simulation { system, bug: None, rules: Rules::Full, mix, liveness, build }
+    }
+
+    /// Changes the plans that seeds generate.
+    #[must_use]
+    pub fn with_faults(mut self, configure: impl FnOnce(&mut FaultMix)) -> Simulation<S> {
+        configure(&mut self.mix);
+        self
+    }
+
+    /// Changes how the cluster must recover.
+    #[must_use]
+    pub fn with_liveness(mut self, configure: impl FnOnce(&mut Liveness)) -> Simulation<S> {
+        configure(&mut self.liveness);
+        self
+    }
+
+    /// Sets the commit and lock file that reports name.
+    #[must_use]
+    pub fn with_build(self, build: Build) -> Simulation<S> {
+        Simulation { build, ..self }
+    }
+}
+
+impl<S: System> World for Simulation<S> {
+    type Plan = Schedule<CallOf<S>>;
+
+    fn program(&self) -> &str {
+        S::PROGRAM
+    }
+
+    fn name(&self) -> &str {
+        "simulation"
+    }
+
+    fn bugs(&self) -> Vec<Bug> {
+        S::BUGS.to_vec()
+    }
+
+    fn bug(&self) -> Option<&str> {
+        self.bug
+    }
+
+    fn with_bug(&self, name: Option<&str>) -> Option<Simulation<S>> {
+        let bug = match name {
+            Some(name) => Some(S::BUGS.iter().find(|bug| bug.name == name)?.name),
+            None => None,
+        };
+        Some(Simulation { bug, ..self.clone() })
+    }
+
+    fn build(&self) -> Build {
+        self.build.clone()
+    }
+
+    fn draw(&self, seed: u64) -> Self::Plan {
+        self.mix.plan(seed, &|rng| self.system.draw(rng))
+    }
+
+    fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {
+        let (record, reseed) = match how {
+            RunMode::Plain => (Record::Nothing, None),
+            RunMode::WithHistory => (Record::History, None),
+            RunMode::Stepwise => (Record::Trace, None),
+            RunMode::Reseeded(reseed) => (Record::Nothing, Some(reseed)),
+        };
+        run(self, plan, record, reseed).verdict
+    }
+
+    fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {
+        let finished = run(self, plan, Record::History, reseed);
+        let Some(log) = finished.log else { return Inspection::new(finished.verdict, Details::default()) };
+        let rerun = |plan: &Self::Plan| run(self, plan, Record::Nothing, reseed).verdict.failure;
+        let story = story::story(plan, &finished.verdict, &log, rerun);
+        Inspection { verdict: finished.verdict, details: log.details, story }
+    }
+
+    fn explore(&self, plan: &Self::Plan) -> Exploration {
+        let finished = run(self, plan, Record::Coverage, None);
+        let mut exploration = finished.exploration.unwrap_or_default();
+        exploration.verdict = finished.verdict;
+        exploration
+    }
+
+    fn branch(&self, from: &Branch<'_, Self::Plan>) -> Option<Self::Plan> {
+        branch::branch(from, &self.mix, &|rng| self.system.draw(rng))
+    }
+}

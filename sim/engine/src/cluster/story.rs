@@ -1,0 +1,200 @@
+//! Explains a failed run of a cluster in the machine's own terms.
+//!
+//! The story has two sources. Experiments find the latest faults without which the run does not fail in this way. And
+//! from each node that the failure names, it follows messages and writes back to the events that caused them.
+
+use std::collections::BTreeMap;
+
+use super::run::{Handled, Log, Outage, shortened};
+use super::{Action, Schedule};
+use crate::failure::Failure;
+use crate::history::{History, Kind, Place};
+use crate::report::story::Sentence;
+use crate::report::words;
+use crate::span::Span;
+use crate::world::Verdict;
+
+/// The maximum number of faults that are deleted in turn, each at the cost of one run.
+const MAX_EXPERIMENTS: usize = 40;
+/// The maximum number of necessary faults in a story.
+const MAX_FAULTS: usize = 3;
+/// The maximum length of a chain of events.
+const MAX_HOPS: usize = 4;
+/// The maximum number of nodes that are traced.
+const MAX_NODES: usize = 3;
+/// The maximum length of a message or a field in a sentence, in characters.
+const MAX_TEXT: usize = 120;
+
+struct Story<'a> {
+    history: &'a History,
+    log: &'a Log,
+    /// The sentences by their position: the number of entries before them, and then the index of the event. An entry
+    /// follows the events at its position.
+    sentences: BTreeMap<(Place, usize), Sentence>,
+}
+
+/// The events that led to the failure of a run. `rerun` returns the failure of another plan.
+pub(super) fn story<C: Clone>(
+    plan: &Schedule<C>,
+    verdict: &Verdict,
+    log: &Log,
+    rerun: impl Fn(&Schedule<C>) -> Option<Failure>,
+) -> Vec<Sentence> {
+    let (Some(failure), Some(history)) = (&verdict.failure, verdict.history.as_deref()) else { return Vec::new() };
+    let mut story = Story { history, log, sentences: BTreeMap::new() };
+    let faults = necessary_faults(plan, log, failure, &rerun);
+    faults.iter().for_each(|step| story.fault(*step, matches!(plan.steps[*step].action, Action::CrashAfter { .. })));
+    let nodes = concerned(history, failure);
+    match failure.check {
+        "liveness" | "agreement" => story.stall(failure, &nodes),
+        _ => nodes.iter().for_each(|node| story.trace(*node, failure)),
+    }
+    let mut sentences: Vec<Sentence> = story.sentences.into_values().collect();
+    let mut calm = Schedule { conditions: Default::default(), ..plan.clone() };
+    calm.steps.retain(|step| !step.action.is_fault());
+    if faults.is_empty() && rerun(&calm).is_some_and(|other| other.check == failure.check) {
+        sentences.insert(0, sentence(0, "The run also fails without any fault.", Vec::new()));
+    }
+    let node = failure.node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
+    let entry = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Failed { .. }));
+    let text = format!("{node}FAILED {}: {}", failure.check, failure.what);
+    sentences.push(sentence(failure.at_ms, &text, entry.into_iter().collect()));
+    sentences
+}
+
+/// The indices of the latest faults without which the run does not fail the same check.
+fn necessary_faults<C: Clone>(
+    plan: &Schedule<C>,
+    log: &Log,
+    failure: &Failure,
+    rerun: &impl Fn(&Schedule<C>) -> Option<Failure>,
+) -> Vec<usize> {
+    // A triggered crash takes effect later than its step, or never.
+    let position = |(step, entry): (&usize, &Place)| match plan.steps[*step].action {
+        Action::CrashAfter { .. } => Some((*outages(log, *step).next()?.entries.first()?, *step)),
+        ref action => action.is_fault().then_some((*entry, *step)),
+    };
+    let mut faults: Vec<(Place, usize)> = log.steps.iter().filter_map(position).collect();
+    faults.sort_unstable();
+    let is_necessary = |step: &usize| {
+        let mut without = Schedule { until: Span::of_ms(plan.heal_ms()), ..plan.clone() };
+        without.steps.remove(*step);
+        rerun(&without).is_none_or(|other| other.check != failure.check)
+    };
+    faults.iter().rev().take(MAX_EXPERIMENTS).map(|(_, step)| *step).filter(is_necessary).take(MAX_FAULTS).collect()
+}
+
+fn outages(log: &Log, step: usize) -> impl Iterator<Item = &Outage> {
+    log.outages.iter().filter(move |outage| outage.step == step)
+}
+
+/// The node at which the run failed, and the nodes that the failure's text names.
+fn concerned(history: &History, failure: &Failure) -> Vec<usize> {
+    let words: Vec<&str> = failure.what.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_').collect();
+    let is_named = |node: &usize| failure.node != Some(*node) && words.contains(&history.node(*node));
+    failure.node.into_iter().chain((0..history.nodes.len()).filter(is_named)).take(MAX_NODES).collect()
+}
+
+fn sentence(at_ms: u64, text: &str, entries: Vec<Place>) -> Sentence {
+    Sentence { text: format!("{}  {text}", words::seconds(at_ms)), entries, messages: Vec::new() }
+}
+
+impl Story<'_> {
+    /// Adds a necessary fault. For a crash, this includes what the node did before it, what it lost, and what it did
+    /// next.
+    fn fault(&mut self, step: usize, is_triggered: bool) {
+        const NECESSARY: &str = " (the failure requires this fault)";
+        let Some(outage) = outages(self.log, step).last() else {
+            return self.entry(self.log.steps[&step], NECESSARY);
+        };
+        let (before, after) = self.log.handled.split_at(outage.handled.min(self.log.handled.len()));
+        let is_change = |handled: &Handled| handled.node == outage.node && handled.changes.is_some();
+        let (last_change, next_change) = (before.iter().rposition(is_change), after.iter().position(is_change));
+        let last = before.iter().rposition(|handled| handled.node == outage.node);
+        for index in [last_change, last, next_change.map(|index| before.len() + index)].into_iter().flatten() {
+            self.event(index);
+        }
+        if !is_triggered {
+            self.entry(self.log.steps[&step], "");
+        }
+        for (index, entry) in outage.entries.iter().enumerate() {
+            self.entry(*entry, if index == 0 { NECESSARY } else { "" });
+        }
+    }
+
+    /// Adds the chain of events that led to a node's last change, and the event at which the run failed.
+    fn trace(&mut self, node: usize, failure: &Failure) {
+        let handled = &self.log.handled;
+        let is_failing = |event: &Handled| failure.node == Some(node) && event.at_ms == failure.at_ms;
+        let last_change = handled.iter().rposition(|event| event.node == node && event.changes.is_some());
+        let failing = handled.iter().rposition(|event| event.node == node && is_failing(event));
+        for start in [last_change, failing].into_iter().flatten() {
+            std::iter::successors(Some(start), |index| handled[*index].cause).take(MAX_HOPS).for_each(|index| {
+                self.event(index);
+            });
+        }
+    }
+
+    /// Describes a cluster that makes no progress: its traffic after the heal, and where its nodes stand.
+    fn stall(&mut self, failure: &Failure, nodes: &[usize]) {
+        let (history, end) = (self.history, self.history.entries.len());
+        let Some(heal) = history.entries.iter().position(|entry| entry.kind == Kind::Heal) else { return };
+        let later = &history.entries[heal..];
+        let requests = later.iter().filter(|entry| matches!(entry.kind, Kind::Step { asked: true, .. })).count();
+        let responses = later.iter().filter(|entry| matches!(entry.kind, Kind::Answer { .. })).count();
+        let messages = history.messages.iter().filter(|message| message.sent_after > heal).count();
+        let traffic = format!(". After this: {messages} messages, {requests} requests, {responses} responses");
+        self.entry(heal, &traffic);
+        for node in if nodes.is_empty() { &[0] } else { nodes } {
+            let change = self.log.handled.iter().rposition(|event| event.node == *node && event.changes.is_some());
+            change.into_iter().for_each(|index| self.event(index));
+            let since = match change {
+                Some(index) => format!("has not changed since {}", words::seconds(self.log.handled[index].at_ms)),
+                None => "has not changed its state after any event".into(),
+            };
+            let fields = self.log.fields[*node].iter();
+            let fields: Vec<_> =
+                fields.map(|(name, value)| format!("{name} {}", shortened(value, MAX_TEXT))).collect();
+            let text = format!("{} {since}: {}.", history.node(*node), fields.join(", "));
+            self.sentences.insert((end, *node), sentence(failure.at_ms, &text, Vec::new()));
+        }
+    }
+
+    fn entry(&mut self, place: Place, remark: &str) {
+        let Some(entry) = self.history.entries.get(place) else { return };
+        let node = entry.node.map_or(String::new(), |node| format!("{}: ", self.history.node(node)));
+        let text = format!("{node}{}{remark}.", words::entry(self.history, entry));
+        self.sentences.insert((place, usize::MAX), sentence(entry.at_ms, &text, vec![place]));
+    }
+
+    /// Adds a handled event, as in "n3 receives Vote from n1: term 1 → 2. It writes term 2."
+    fn event(&mut self, index: usize) {
+        let handled = &self.log.handled[index];
+        let mut text = format!("{} {}", self.history.node(handled.node), handled.event);
+        text += &handled.changes.as_ref().map_or(".".into(), |(changes, _)| format!(": {changes}."));
+        let effects: Vec<String> = handled.effects.iter().cloned().chain(self.sends(handled)).collect();
+        if !effects.is_empty() {
+            text += &format!(" It {}.", effects.join("; "));
+        }
+        let entries =
+            handled.changes.iter().map(|(_, entry)| *entry).filter(|entry| *entry < self.history.entries.len());
+        let mut sentence = sentence(handled.at_ms, &text, entries.collect());
+        sentence.messages.extend(handled.message.filter(|message| *message < self.history.messages.len()));
+        self.sentences.insert((handled.position, index), sentence);
+    }
+
+    /// The first few messages of an event. A broadcast counts as one.
+    fn sends(&self, handled: &Handled) -> impl Iterator<Item = String> {
+        let mut sends: Vec<(&str, Vec<&str>)> = Vec::new();
+        for message in handled.sent.iter().filter_map(|place| self.history.messages.get(*place)) {
+            let receiver = self.history.node(message.to);
+            match sends.iter_mut().find(|(what, _)| *what == message.carried.what) {
+                Some((_, receivers)) => receivers.push(receiver),
+                None => sends.push((&message.carried.what, vec![receiver])),
+            }
+        }
+        let text =
+            |(what, to): (&str, Vec<&str>)| format!("sends {} to {}", shortened(what, MAX_TEXT), to.join(", "));
+        sends.into_iter().take(2).map(text)
+    }
+}

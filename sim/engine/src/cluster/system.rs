@@ -1,0 +1,50 @@
+//! The description of a system under test: how its nodes start, and which requests clients send.
+
+use super::{Check, Machine};
+use crate::chance::KeyedRng;
+use crate::world::Bug;
+
+/// A system under test: how its nodes start, what callers ask of them, and what must hold.
+pub trait System: Clone + Send + Sync {
+    /// The machine on each node.
+    type Machine: Machine;
+
+    /// The program that runs the tests, as people call it in a shell.
+    const PROGRAM: &'static str;
+    /// Bugs that can be planted, to see that the checks notice them.
+    const BUGS: &'static [Bug] = &[];
+
+    /// Starts a node with the contents of its disk. `place` is the index of the node, and the number of all nodes. The
+    /// node leaves out the rule that the planted bug breaks.
+    fn begin(&self, place: (usize, usize), disk: Option<DiskOf<Self>>, bug: Option<&'static str>) -> Self::Machine;
+
+    /// Draws a request of a caller.
+    fn draw(&self, chance: KeyedRng) -> CallOf<Self>;
+
+    /// The check for a run.
+    fn check(&self) -> Box<dyn Check<Self::Machine>>;
+
+    /// A copy of the system for one start of one node: the engine calls `system.seeded(seed).begin(…)`. Store the seed
+    /// in the copy, and initialize the machine's random number generator from it.
+    fn seeded(&self, seed: u64) -> Self {
+        let _ = seed;
+        self.clone()
+    }
+
+    /// Generates a request that the cluster must answer after all faults have ended. The default is any request. Return
+    /// `None` if the system does not answer requests.
+    fn probe(&self, rng: KeyedRng) -> Option<CallOf<Self>> {
+        Some(self.draw(rng))
+    }
+
+    /// Whether the response to a probe shows that the cluster works. Return false for errors such as "no leader".
+    fn is_success(&self, answer: &<Self::Machine as Machine>::Answer) -> bool {
+        let _ = answer;
+        true
+    }
+}
+
+/// The contents of a disk in this system.
+pub type DiskOf<S> = <<S as System>::Machine as Machine>::Disk;
+/// A request of a caller in this system.
+pub type CallOf<S> = <<S as System>::Machine as Machine>::Call;
