@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::process::ExitCode;
 
 use serde::{Deserialize, Serialize};
-use symbolon_engine::cluster::{Check, Cluster, Effect, Event, Machine, System};
+use symbolon_engine::cluster::{Check, Effect, Event, Machine, Simulation, System};
 use symbolon_engine::{Bug, KeyedRng, cli};
 
 /// How often a node sends its counts to the other nodes.
@@ -136,5 +136,5 @@ impl Check<Counter> for Sum {
 }
 
 fn main() -> ExitCode {
-    cli::main(&Cluster::new(Counters))
+    cli::main(&Simulation::new(Counters))
 }

@@ -19,6 +19,7 @@ pub mod report;
 pub mod search;
 pub mod shrink;
 mod span;
+pub mod testing;
 pub mod text;
 mod world;
 

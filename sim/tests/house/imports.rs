@@ -84,7 +84,7 @@ const TESTBED: Layers = &[
 ];
 
 const ENGINE_LAYERS: Layers = &[
-    &["cli", "cluster"],
+    &["cli", "cluster", "testing"],
     &["explain", "fleet", "hunt"],
     &["shrink"],
     &["world"],

@@ -7,7 +7,7 @@ use anyhow::Result;
 use clap::Args;
 
 use super::Ended;
-use crate::fleet::{command, named};
+use crate::fleet::{command, named, quietly};
 use crate::hunt::{Catch, Hunt, hunt};
 use crate::report::out;
 use crate::world::{Bug, Plan as _, World};
@@ -37,14 +37,14 @@ impl Bugs {
                 continue;
             }
             let Some(world) = world.with_bug(Some(name)) else { continue };
-            let Hunt { catch, runs, spent } = hunt(&world, self.from, Duration::from_secs(self.seconds));
+            let Hunt { catch, runs, spent } = quietly(|| hunt(&world, self.from, Duration::from_secs(self.seconds)));
             let Some(Catch { seed, plan, failure }) = catch else {
                 writeln!(out, "{name:<26} NOT CAUGHT in {runs} runs, {:.0} CPU-s", spent.as_secs_f64())?;
                 ended = Ended::Badly;
                 continue;
             };
             writeln!(out, "{name:<26} {:<12} {:>8.2} CPU-s", failure.check, spent.as_secs_f64())?;
-            let failure = named(&world, &plan, failure).sentence(plan.nodes());
+            let failure = quietly(|| named(&world, &plan, failure)).sentence(plan.nodes());
             writeln!(out, "    {}\n    {failure}", command(&world, "replay", &seed.to_string()))?;
         }
         Ok(ended)

@@ -45,6 +45,10 @@ impl Explain {
         writeln!(out, "{}\n{}\n", self.plan.line(world), failure.sentence(plan.nodes()))?;
         shares(&mut out, &explained)?;
         moment(&mut out, &explained)?;
+        writeln!(out, "\nEvents that led to the failure")?;
+        for sentence in quietly(|| world.inspect(&plan, None)).story {
+            writeln!(out, "  {}", sentence.text)?;
+        }
         Ok(Ended::Badly)
     }
 }

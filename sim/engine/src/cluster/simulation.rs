@@ -3,6 +3,7 @@
 use super::run::{Record, run};
 use super::{CallOf, FaultMix, Schedule, System, branch, story};
 use crate::history::Details;
+use crate::panics::quietly;
 use crate::search::{Branch, Exploration};
 use crate::span::Span;
 use crate::world::{Bug, Build, Inspection, Reseed, RunMode, Verdict, World};
@@ -131,7 +132,7 @@ impl<S: System> World for Simulation<S> {
     fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {
         let finished = run(self, plan, Record::History, reseed);
         let Some(log) = finished.log else { return Inspection::new(finished.verdict, Details::default()) };
-        let rerun = |plan: &Self::Plan| run(self, plan, Record::Nothing, reseed).verdict.failure;
+        let rerun = |plan: &Self::Plan| quietly(|| run(self, plan, Record::Nothing, reseed)).verdict.failure;
         let story = story::story(plan, &finished.verdict, &log, rerun);
         Inspection { verdict: finished.verdict, details: log.details, story }
     }

@@ -22,6 +22,8 @@ const MAX_FAULTS: usize = 3;
 const MAX_HOPS: usize = 4;
 /// The maximum number of nodes that are traced.
 const MAX_NODES: usize = 3;
+/// The maximum number of earlier responses in a story.
+const MAX_RESPONSES: usize = 2;
 /// The maximum length of a message or a field in a sentence, in characters.
 const MAX_TEXT: usize = 120;
 
@@ -48,6 +50,11 @@ pub(super) fn story<C: Clone>(
     match failure.check {
         "liveness" | "agreement" => story.stall(failure, &nodes),
         _ => nodes.iter().for_each(|node| story.trace(*node, failure)),
+    }
+    match failure.check {
+        "answers" => story.responses(failure.at_ms),
+        "end" => story.responses(plan.heal_ms()),
+        _ => {}
     }
     let mut sentences: Vec<Sentence> = story.sentences.into_values().collect();
     let mut calm = Schedule { conditions: Default::default(), ..plan.clone() };
@@ -100,25 +107,30 @@ fn sentence(at_ms: u64, text: &str, entries: Vec<Place>) -> Sentence {
 }
 
 impl Story<'_> {
-    /// Adds a necessary fault. For a crash, this includes what the node did before it, what it lost, and what it did
-    /// next.
+    /// Adds a necessary fault.
     fn fault(&mut self, step: usize, is_triggered: bool) {
         const NECESSARY: &str = " (the failure requires this fault)";
         let Some(outage) = outages(self.log, step).last() else {
             return self.entry(self.log.steps[&step], NECESSARY);
         };
-        let (before, after) = self.log.handled.split_at(outage.handled.min(self.log.handled.len()));
+        if !is_triggered {
+            self.entry(self.log.steps[&step], "");
+        }
+        self.outage(outage, NECESSARY);
+    }
+
+    /// Adds a crash, with what the node did before it, what it lost, and what it did next.
+    fn outage(&mut self, outage: &Outage, remark: &str) {
+        let (before, after) = self.log.handled.split_at(outage.handled);
         let is_change = |handled: &Handled| handled.node == outage.node && handled.changes.is_some();
         let (last_change, next_change) = (before.iter().rposition(is_change), after.iter().position(is_change));
         let last = before.iter().rposition(|handled| handled.node == outage.node);
         for index in [last_change, last, next_change.map(|index| before.len() + index)].into_iter().flatten() {
             self.event(index);
         }
-        if !is_triggered {
-            self.entry(self.log.steps[&step], "");
-        }
-        for (index, entry) in outage.entries.iter().enumerate() {
-            self.entry(*entry, if index == 0 { NECESSARY } else { "" });
+        for place in &outage.entries {
+            let is_crash = self.history.entries.get(*place).is_some_and(|entry| entry.kind == Kind::Down);
+            self.entry(*place, if is_crash { remark } else { "" });
         }
     }
 
@@ -129,10 +141,29 @@ impl Story<'_> {
         let last_change = handled.iter().rposition(|event| event.node == node && event.changes.is_some());
         let failing = handled.iter().rposition(|event| event.node == node && is_failing(event));
         for start in [last_change, failing].into_iter().flatten() {
-            std::iter::successors(Some(start), |index| handled[*index].cause).take(MAX_HOPS).for_each(|index| {
+            for index in std::iter::successors(Some(start), |index| handled[*index].cause).take(MAX_HOPS) {
                 self.event(index);
-            });
+                self.restart_before(index);
+            }
         }
+    }
+
+    /// Adds the node's latest crash if this event is its first change after the restart. The experiments miss a crash
+    /// that another step would replace.
+    fn restart_before(&mut self, index: usize) {
+        let (log, event) = (self.log, &self.log.handled[index]);
+        let latest = log.outages.iter().rfind(|outage| outage.node == event.node && outage.handled <= index);
+        let is_change = |other: &Handled| other.node == event.node && other.changes.is_some();
+        if let Some(outage) = latest.filter(|outage| !log.handled[outage.handled..index].iter().any(is_change)) {
+            self.outage(outage, "");
+        }
+    }
+
+    /// Adds the last responses before this time, which a wrong response or final state contradicts.
+    fn responses(&mut self, before_ms: u64) {
+        let events = self.log.handled.iter().enumerate().rev();
+        let earlier = events.filter(|(_, event)| event.has_responded && event.at_ms < before_ms);
+        earlier.take(MAX_RESPONSES).for_each(|(index, _)| self.event(index));
     }
 
     /// Describes a cluster that makes no progress: its traffic after the heal, and where its nodes stand.
@@ -164,7 +195,7 @@ impl Story<'_> {
         let Some(entry) = self.history.entries.get(place) else { return };
         let node = entry.node.map_or(String::new(), |node| format!("{}: ", self.history.node(node)));
         let text = format!("{node}{}{remark}.", words::entry(self.history, entry));
-        self.sentences.insert((place, usize::MAX), sentence(entry.at_ms, &text, vec![place]));
+        self.sentences.entry((place, usize::MAX)).or_insert_with(|| sentence(entry.at_ms, &text, vec![place]));
     }
 
     /// Adds a handled event, as in "n3 receives Vote from n1: term 1 → 2. It writes term 2."

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::Origin;
 use crate::cluster::{Event, Machine};
 use crate::faults::Link;
-use crate::history::{Cargo, Carried, Details, Fields, Kind, MOST, Place, Scribe, Weight, WriteOutcome};
+use crate::history::{Cargo, Carried, Details, Entry, Fields, Kind, MOST, Place, Scribe, Weight, WriteOutcome};
 
 /// The maximum length of a value in a sentence, in characters.
 const MAX_VALUE: usize = 60;
@@ -17,7 +17,7 @@ const MAX_VALUE: usize = 60;
 pub(in crate::cluster) struct Log {
     pub scribe: Scribe,
     pub details: Details,
-    /// The events that machines handled, except timers without consequences.
+    /// The events that machines handled, except those without consequences.
     pub handled: Vec<Handled>,
     /// The index of the event that is being handled. `None` once the list is full.
     pub current: Option<usize>,
@@ -46,6 +46,7 @@ pub(in crate::cluster) struct Handled {
     pub sent: Vec<Place>,
     /// Writes and responses, as in "writes term 2".
     pub effects: Vec<String>,
+    pub has_responded: bool,
 }
 
 /// The time from a crash to the restart.
@@ -80,7 +81,14 @@ impl Log {
     pub(super) fn crashed(&mut self, node: usize, step: usize) {
         self.scribe.holds(node, None);
         self.details.set_state(node, self.scribe.moment(), Fields::new());
-        self.outages.push(Outage { node, step, handled: self.handled.len(), entries: Vec::new(), is_over: false });
+        // The writes that have just failed, if the process exits because of them.
+        let is_failed_write = |(_, entry): &(Place, &Entry)| {
+            let is_alarm = matches!(entry.kind, Kind::Noted { weight: Weight::Alarm, .. });
+            is_alarm && entry.node == Some(node) && entry.at_ms == self.scribe.now_ms
+        };
+        let recent = self.scribe.history.entries.iter().enumerate().rev();
+        let entries = recent.take_while(is_failed_write).map(|(place, _)| place).collect();
+        self.outages.push(Outage { node, step, handled: self.handled.len(), entries, is_over: false });
         self.outage_entry(node, Kind::Down);
     }
 
@@ -111,12 +119,13 @@ impl Log {
             }
         };
         self.occasion = (occasion, sender);
-        self.handled.pop_if(|last| last.changes.is_none() && last.sent.is_empty() && last.effects.is_empty());
-        self.outages.last_mut().into_iter().for_each(|last| last.handled = last.handled.min(self.handled.len()));
+        if self.outages.last().is_none_or(|outage| outage.handled < self.handled.len()) {
+            self.handled.pop_if(|last| last.changes.is_none() && last.sent.is_empty() && last.effects.is_empty());
+        }
         self.current = (self.handled.len() < MOST).then_some(self.handled.len());
         let (at_ms, position, Origin { cause, message, .. }) = (self.scribe.now_ms, history.entries.len(), origin);
-        let (changes, sent, effects) = Default::default();
-        let handled = Handled { node, at_ms, position, cause, message, event, changes, sent, effects };
+        let (changes, sent, effects, has_responded) = Default::default();
+        let handled = Handled { node, at_ms, position, cause, message, event, changes, sent, effects, has_responded };
         self.handled.extend(self.current.map(|_| handled));
     }
 
@@ -184,7 +193,10 @@ impl Log {
     pub(super) fn responded(&mut self, operation: Place, call: &impl Debug, answer: &impl Debug, output: Value) {
         self.details.end_operation(operation, self.scribe.moment(), output);
         let effect = format!("answers {call:?} with {}", shortened(&format!("{answer:?}"), MAX_VALUE));
-        self.present().into_iter().for_each(|handled| handled.effects.push(effect.clone()));
+        if let Some(handled) = self.present() {
+            handled.effects.push(effect);
+            handled.has_responded = true;
+        }
     }
 }
 

@@ -203,8 +203,10 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Sch
         ]
     }
 
+    /// Removes only the last node. Machines know nodes by index, and their reports would no longer match the names.
     fn leave(&mut self, node: usize) {
-        let name = self.nodes.remove(node);
+        let is_last = node + 1 == self.nodes.len();
+        let Some(name) = self.nodes.pop_if(|_| is_last) else { return };
         self.steps.retain_mut(|step| step.on.as_ref() != Some(&name) && step.action.remove_node(&name));
     }
 
