@@ -23,6 +23,8 @@ TARGET = $(or $(CARGO_TARGET_DIR),target)
 # Naming one small test makes cargo choose the same features of every dependency as it does for `make test`.
 BINARIES = --workspace --bins --test closed_pipe
 MUTANTS = --features symbolon-core/mutants,symbolon-sim/mutants
+# The raft-rs example is a separate workspace.
+RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 
 # The suites of `make e2e`. Each is a script in node/e2e.
 SUITES = acme alerts apps browser clients forward-auth helm kerberos ldap ldap-server lifecycle mcp openapi packages proxies saml upgrade
@@ -73,12 +75,15 @@ check: lint ## run the lints, and the tests of the features `kerberos` and `muta
 lint: tools ## check formatting, and lint Rust, scripts, workflows and dependencies; warnings are errors
 	@$(CARGO) fmt --all --check || { echo 'the code is not formatted; run `make fmt`' >&2; exit 1; }
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
+	@$(CARGO) fmt $(RAFT) --check || { echo 'the Raft example is not formatted; run `make fmt`' >&2; exit 1; }
+	$(CARGO) clippy --locked $(RAFT) --target-dir $(TARGET)/raft --config profile.dev.opt-level=0 --all-targets -- -D warnings
 	@.ci/lint
 	@! $(CARGO) tree -p symbolon-core -e no-dev -i getrandom 2>/dev/null | grep . || { echo 'symbolon-core must not depend on getrandom; disable the feature that adds it' >&2; exit 1; }
 
 .PHONY: fmt
 fmt: tools ## format all code
 	$(CARGO) fmt --all
+	$(CARGO) fmt $(RAFT)
 
 .PHONY: packages
 packages: PROFILE = release
