@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use symbolon_engine::fleet::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 use symbolon_engine::shrink::Bound;
-use symbolon_engine::{Bug, Build, RunMode};
+use symbolon_engine::{Bug, Build, Inspection, Reseed, RunMode, Step};
 
 use crate::coverage::Situation;
 use crate::mutants::CATALOGUE;
@@ -142,17 +142,30 @@ impl symbolon_engine::World for Simulation {
                 (outcome.verdict, outcome.steps)
             }
         };
-        let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.times(*situation)));
-        let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
-        symbolon_engine::Verdict {
-            reached: reached.chain(counted).collect(),
-            failure: verdict.failure,
-            trace: verdict.trace,
-            counts: verdict.counts,
-            converged_ms: verdict.converged_ms,
-            history: verdict.history,
-            steps,
-        }
+        engine_verdict(verdict, steps)
+    }
+
+    fn inspect(&self, plan: &Plan, reseed: Option<Reseed>) -> Inspection {
+        let mut verdict = match self.world {
+            World::Quick => quick::inspect(plan, self.planted, reseed),
+            World::Whole => whole::inspect(plan, self.planted, reseed),
+        };
+        let details = std::mem::take(&mut verdict.details);
+        Inspection::new(engine_verdict(verdict, Vec::new()), details)
+    }
+}
+
+fn engine_verdict(verdict: quick::Verdict, steps: Vec<Step>) -> symbolon_engine::Verdict {
+    let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.times(*situation)));
+    let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
+    symbolon_engine::Verdict {
+        reached: reached.chain(counted).collect(),
+        failure: verdict.failure,
+        trace: verdict.trace,
+        counts: verdict.counts,
+        converged_ms: verdict.converged_ms,
+        history: verdict.history,
+        steps,
     }
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::history::{Details, History};
-use crate::report::story::{Sentence, story};
+use crate::report::story::{Sentence, story_with_writes};
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
 pub trait World: Clone + Send + Sync {
@@ -89,9 +89,10 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// Combines the records of a run, and derives the story of its failure from the history.
+    /// Combines the records of a run, and derives the story of its failure from the history and the writes.
     pub fn new(verdict: Verdict, details: Details) -> Inspection {
-        let story = verdict.history.as_deref().map(story).unwrap_or_default();
+        let history = verdict.history.as_deref();
+        let story = history.map(|history| story_with_writes(history, &details.writes)).unwrap_or_default();
         Inspection { verdict, details, story }
     }
 }

@@ -8,7 +8,7 @@ mod recorder;
 
 pub use carried::Opener;
 pub use names::{Glossary, Subject};
-pub use recorder::Recorder;
+pub use recorder::{MAX_TEXT_CHARS, Recorder};
 pub use symbolon_engine::history::{
-    Carried, Entry, Fate, History, Holding, Item, Kind, Loss, MOST, Message, Place, Weight,
+    Carried, Entry, Fate, History, Holding, Item, Kind, Loss, MOST, Message, Place, Weight, WriteOutcome,
 };

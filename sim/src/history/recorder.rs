@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use symbolon_core::crdt::{NodeId, ReplicaId};
 use symbolon_core::replica::Row;
-use symbolon_core::state::View;
+use symbolon_core::state::{CellId, View};
 use symbolon_engine::Failure;
 use symbolon_engine::history::{Cargo, Scribe};
 use symbolon_engine::report::skipped;
@@ -15,8 +15,13 @@ use super::carried::Spreading;
 use super::{Carried, Entry, Glossary, History, Holding, Item, Kind, Loss, Opener, Place, Subject, names};
 use crate::plan::Verb;
 
+mod details;
 mod facts;
 mod items;
+mod rows;
+mod state;
+
+pub use details::MAX_TEXT_CHARS;
 
 pub struct Recorder {
     book: Scribe,
@@ -31,7 +36,11 @@ pub struct Recorder {
     /// The message that is being delivered.
     arriving: Option<Place>,
     known: BTreeMap<Spreading, Place>,
+    /// The subject of each cell that was written. It is kept only while details are recorded.
+    cell_subjects: BTreeMap<CellId, Place>,
     nodes: Vec<RecordedNode>,
+    /// Present if details are recorded.
+    inspector: Option<details::Inspector>,
 }
 
 #[derive(Default)]
@@ -40,6 +49,8 @@ struct RecordedNode {
     lately: Option<(Place, u64)>,
     view: Option<Arc<View>>,
     incarnations: usize,
+    /// Whether the present incarnation has requested a write.
+    has_written: bool,
     /// The number of the node's signing keys that were seen.
     keys: usize,
     /// For each item, the messages that brought it: one of each sender, the latest at the end.
@@ -67,6 +78,8 @@ impl Recorder {
             patience_ms: 0,
             arriving: None,
             known: BTreeMap::new(),
+            cell_subjects: BTreeMap::new(),
+            inspector: None,
         }
     }
 
@@ -154,6 +167,8 @@ impl Recorder {
             incarnation => format!("{}/incarnation {incarnation}", self.book.history.node(node)),
         };
         self.names.replace(&id.to_string(), &name);
+        self.nodes[node].has_written = false;
+        self.inspect_start(node, id);
         self.lose(node, view);
         self.nodes[node].view = None;
         self.published(node, view);
@@ -175,6 +190,7 @@ impl Recorder {
 
     /// Records that a process ended. Nothing is recorded if the node was down already.
     pub fn down(&mut self, node: usize) {
+        self.inspect_end(node);
         if self.book.holds(node, None) {
             self.entry(Some(node), Kind::Down);
         }
@@ -281,6 +297,8 @@ impl Recorder {
     pub fn wrote(&mut self, node: usize, rows: &[Row]) {
         self.step = self.step.or(self.asked_lately(node));
         items::wrote(self, node, rows);
+        self.inspect_write(node, rows);
+        self.nodes[node].has_written = true;
     }
 
     /// Records the failure that ended the run.

@@ -236,14 +236,14 @@ impl Stored {
         self.apply(marked.into_iter().collect());
     }
 
-    /// Cuts one row in half.
-    pub fn tear(&mut self, chance: KeyedRng) {
+    /// Cuts one row in half, and returns what remains of it.
+    pub fn tear(&mut self, chance: KeyedRng) -> Option<Row> {
         let is_torn = |(table, _): &(Table, Vec<u8>)| matches!(table, Table::Cells | Table::Marks);
         let count = self.rows.keys().filter(|key| is_torn(key)).count() as u64;
         let at = chance.below(count) as usize;
-        if let Some((_, value)) = self.rows.iter_mut().filter(|(key, _)| is_torn(key)).nth(at) {
-            value.truncate(value.len() / 2);
-        }
+        let ((table, key), value) = self.rows.iter_mut().filter(|(key, _)| is_torn(key)).nth(at)?;
+        value.truncate(value.len() / 2);
+        Some(Row { table: *table, key: key.clone(), value: Some(value.clone()) })
     }
 
     /// Whether the disk holds a statement that the cluster key signed. Without one, the node would not start if the

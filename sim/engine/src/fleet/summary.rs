@@ -6,6 +6,7 @@ use super::line::{Failed, Head, Sum, Times, Why};
 use super::progress::rate;
 use super::seeds::Seeds;
 use super::steps::StepTotals;
+use crate::world::Build;
 
 /// The summary of one fleet, or of several merged ones.
 pub fn summary(head: &Head, failed: &[Failed], sum: &Sum) -> String {
@@ -55,7 +56,9 @@ fn write(text: &mut String, head: &Head, failed: &[Failed], sum: &Sum) -> fmt::R
         }
         writeln!(text)?;
     }
-    writeln!(text, "  {}", head.build)?;
+    if head.build != Build::default() {
+        writeln!(text, "  {}", head.build)?;
+    }
     failures(text, failed, *seeds)
 }
 

@@ -53,6 +53,8 @@ pub struct DiskWrite {
     pub node: usize,
     /// A short description of the data.
     pub what: String,
+    /// The subjects of the data, if the world sets them: indices into [`History::subjects`](super::History::subjects).
+    pub about: Vec<Place>,
     /// When the node requested the write.
     pub requested: Moment,
     /// When and how the write ended. `None` if it was pending at the end of the run.
@@ -65,7 +67,7 @@ pub struct DiskWrite {
 pub enum WriteOutcome {
     /// The write reached the disk.
     Durable,
-    /// The node crashed before the write reached the disk.
+    /// The node crashed before the write reached the disk, or the disk discarded the write without an error.
     Lost,
     /// The node crashed, and only a part of the write reached the disk.
     Torn,
@@ -122,7 +124,7 @@ impl Details {
         if self.writes.len() == MOST {
             return MOST;
         }
-        self.writes.push(DiskWrite { node, what, requested, ended: None });
+        self.writes.push(DiskWrite { node, what, about: Vec::new(), requested, ended: None });
         self.writes.len() - 1
     }
 

@@ -3,11 +3,12 @@
 
 mod faults;
 mod spread;
+mod writes;
 
 use std::collections::BTreeSet;
 
 use super::{skipped, words};
-use crate::history::{Entry, History, Kind, Place};
+use crate::history::{DiskWrite, Entry, History, Kind, Place};
 
 /// The maximum number of sentences in the story of a failure.
 const MOST: usize = 20;
@@ -50,6 +51,11 @@ struct Tale<'a> {
 
 /// The story of a run that failed. It is empty if the run passed.
 pub fn story(history: &History) -> Vec<Sentence> {
+    story_with_writes(history, &[])
+}
+
+/// The story of a run that failed, including the relevant writes that did not become durable.
+pub(crate) fn story_with_writes(history: &History, writes: &[DiskWrite]) -> Vec<Sentence> {
     let Some(end) = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Failed { .. })) else {
         return Vec::new();
     };
@@ -69,6 +75,7 @@ pub fn story(history: &History) -> Vec<Sentence> {
     if tale.told.len() < 3 {
         tale.last_entries();
     }
+    tale.writes(writes);
     tale.finish()
 }
 

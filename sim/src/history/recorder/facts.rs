@@ -17,6 +17,7 @@ pub(super) const ENTRIES: u8 = 1;
 
 impl Recorder {
     pub fn fact(&mut self, node: usize, fact: &Fact) {
+        self.inspect_fact(node, fact);
         let plain = |what: String| Kind::Noted { what, weight: Weight::News };
         let routine = |what: String| Kind::Noted { what, weight: Weight::Routine };
         let alarm = |what: String| Kind::Noted { what, weight: Weight::Alarm };
@@ -95,11 +96,11 @@ impl Recorder {
         self.book.entry(Some(node), Kind::Noted { what, weight }, vec![place]);
     }
 
-    fn named(&self, id: NodeId) -> &str {
+    pub(super) fn named(&self, id: NodeId) -> &str {
         self.book.history.node(self.place(id))
     }
 
-    fn place(&self, id: NodeId) -> usize {
+    pub(super) fn place(&self, id: NodeId) -> usize {
         self.ids.iter().position(|known| *known == id).unwrap_or(usize::MAX)
     }
 

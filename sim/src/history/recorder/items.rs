@@ -21,6 +21,9 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
     for (key, cell) in batch::cells(rows) {
         for op in cell.ops().iter().filter(|op| op.dot.replica.node == id) {
             let about = recorder.cell_subject(&key);
+            if recorder.inspector.is_some() {
+                recorder.cell_subjects.insert(key.clone(), about);
+            }
             if !recorder.known.contains_key(&Spreading::Op(op.dot)) {
                 let what = recorder.done(|name| deed(name, &key, op.value.as_ref()), about);
                 recorder.make(node, Spreading::Op(op.dot), what, vec![about]);
@@ -82,6 +85,7 @@ impl Recorder {
             }
         }
         self.book.holds(node, Some(state(view)));
+        self.inspect_state(node);
     }
 
     /// Records the items that a node held before a restart, and that are missing from its disk.

@@ -9,7 +9,7 @@ use symbolon_core::testkit::{self, Disk, pins};
 
 use super::world::{QuickWorld, WorldEvent};
 use crate::checks::{Continuity, Observation};
-use crate::history::Kind;
+use crate::history::{Kind, WriteOutcome};
 use crate::plan::{Start, Verb};
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated;
@@ -54,6 +54,7 @@ impl QuickWorld<'_> {
             place.disk.failed = Some(incarnation);
             place.disk.committing.clear();
             place.disk.waiting.clear();
+            self.told(|recorder| recorder.writes_failed(node));
             return self.handle(node, Event::WriteFailed { reason: "planned".into() });
         }
         let batches = std::mem::take(&mut place.disk.committing);
@@ -67,8 +68,9 @@ impl QuickWorld<'_> {
 
     fn land(&mut self, node: usize, batch: Vec<symbolon_core::replica::Row>) {
         if self.planted == Some(Planted::LoseWrites) && self.run.chance.at(DISK).at(self.at_ms).permille(100) {
-            return;
+            return self.told(|recorder| recorder.write_ended(node, WriteOutcome::Lost));
         }
+        self.told(|recorder| recorder.write_ended(node, WriteOutcome::Durable));
         self.see(node, &Observation::Landed(&batch));
         self.nodes[node].disk.stored.apply(batch);
     }

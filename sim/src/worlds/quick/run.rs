@@ -1,6 +1,6 @@
 //! Runs a plan from start to verdict in the quick world. The result is a pure function of the plan.
 
-use symbolon_engine::RunMode;
+use symbolon_engine::{Reseed, RunMode};
 
 use super::node::QuickNode;
 use super::trace::Trace;
@@ -32,6 +32,14 @@ pub fn play(plan: &Plan, planted: Option<Planted>, how: RunMode) -> (Verdict, Ve
     let mut world = QuickWorld::new(plan, planted, how);
     let verdict = finish(&mut world);
     (verdict, world.trace.finish().1)
+}
+
+/// Runs a plan, perhaps reseeded, and records its history and details.
+pub fn inspect(plan: &Plan, planted: Option<Planted>, reseed: Option<Reseed>) -> Verdict {
+    let mut world = QuickWorld::new(plan, planted, reseed.map_or(RunMode::Plain, RunMode::Reseeded));
+    world.record();
+    world.told(|recorder| recorder.record_details());
+    finish(&mut world)
 }
 
 /// Runs a plan, and also passes all observations to this additional check.

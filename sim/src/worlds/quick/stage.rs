@@ -121,7 +121,8 @@ impl Nodes for QuickWorld<'_> {
     fn tear_disk(&mut self, node: usize) {
         self.crash(node);
         let place = &mut self.nodes[node];
-        place.disk.stored.tear(self.run.chance.at(CRASH).at(node as u64).at(place.incarnation).at(1));
+        let torn = place.disk.stored.tear(self.run.chance.at(CRASH).at(node as u64).at(place.incarnation).at(1));
+        self.told(|recorder| torn.iter().for_each(|row| recorder.row_torn(node, row)));
     }
 
     fn slow_disk(&mut self, node: usize, by: Span) {

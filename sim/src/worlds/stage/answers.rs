@@ -8,7 +8,7 @@ use serde_json::Value;
 use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
-use super::{Run, Stage, acts, newcomers, stand, told};
+use super::{Run, Stage, acts, newcomers, operations, stand, told};
 use crate::checks::{Minted, Moment, Observation};
 use crate::coverage::Situation;
 use crate::model::Judgement;
@@ -71,6 +71,7 @@ fn introspected(stage: &dyn Stage, Introspect { token, by }: &Introspect) -> Opt
 /// Registers a call that is made now. Returns its number.
 pub fn begin(stage: &mut dyn Stage, open: PendingCall) -> u64 {
     let number = stage.run_mut().name_call();
+    stage.tell(|recorder| recorder.operation_began(number, open.node, || operations::input(&open.verb)));
     stage.run_mut().open.insert(number, open);
     acts::asked(stage, number);
     number
@@ -80,6 +81,7 @@ pub fn begin(stage: &mut dyn Stage, open: PendingCall) -> u64 {
 pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>) {
     let is_scripts = acts::answered(stage, number);
     let Some(mut open) = stage.run_mut().open.remove(&number) else { return };
+    stage.tell(|recorder| recorder.operation_returned(number, |recorder| operations::output(recorder, &heard)));
     stage.tell(|recorder| recorder.resume(open.step));
     let went_well = heard.is_ok();
     if let Err(why) = &heard {

@@ -9,6 +9,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{CellId, View};
 use symbolon_core::time::Now;
 use symbolon_engine::Counts;
+use symbolon_engine::history::Details;
 
 use super::targets::StepCounts;
 use super::{Run, Stage, logouts, stand};
@@ -37,6 +38,8 @@ pub struct Verdict {
     pub coverage: Coverage,
     /// The history of the run, if it was recorded.
     pub history: Option<Box<History>>,
+    /// Node states, disk writes and client operations, if the run was inspected.
+    pub details: Details,
 }
 
 /// A node after the storm: its index, the view that it publishes, and its clocks.
@@ -63,6 +66,7 @@ pub fn play(stage: &mut dyn Stage, planted: Option<Planted>) -> (Option<u64>, Op
 }
 
 pub fn verdict(run: &mut Run, (converged_ms, failure): (Option<u64>, Option<Failure>), trace: [u8; 32]) -> Verdict {
+    let details = run.recorder.as_mut().map(|recorder| recorder.take_details()).unwrap_or_default();
     let history = run.recorder.take().map(|mut recorder| {
         if let Some(failure) = &failure {
             recorder.failed(failure);
@@ -71,7 +75,18 @@ pub fn verdict(run: &mut Run, (converged_ms, failure): (Option<u64>, Option<Fail
     });
     let acts = run.script.take_results();
     let (plan, steps) = (run.plan.clone(), run.targets.counts());
-    Verdict { failure, trace, counts: run.counts, converged_ms, acts, plan, steps, coverage: run.coverage, history }
+    Verdict {
+        failure,
+        trace,
+        counts: run.counts,
+        converged_ms,
+        acts,
+        plan,
+        steps,
+        coverage: run.coverage,
+        history,
+        details,
+    }
 }
 
 fn words(panic: &(dyn Any + Send)) -> String {

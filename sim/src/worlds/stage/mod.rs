@@ -6,6 +6,7 @@ pub mod answers;
 pub mod end;
 mod logouts;
 mod newcomers;
+mod operations;
 pub mod recovery;
 pub mod steps;
 pub mod targets;

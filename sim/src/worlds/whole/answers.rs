@@ -20,6 +20,11 @@ pub(super) type Inbox = Arc<Mutex<Vec<(u64, Result<Heard>)>>>;
 /// A node's incarnation and its number of pauses. If both are unchanged, the node ran without a break.
 pub(super) type Uptime = (u64, u64);
 
+/// Whether a call failed without a response: it timed out, or its connection failed.
+pub(super) fn is_transport_error(error: &anyhow::Error) -> bool {
+    error.chain().any(|cause| cause.is::<Silence>() || cause.is::<hyper::Error>() || cause.is::<std::io::Error>())
+}
+
 impl WholeWorld {
     /// Calls a node from the desk, the simulated host of all callers.
     pub(super) fn send<F>(&mut self, node: usize, number: u64, job: impl FnOnce(HttpCaller) -> F)
@@ -50,6 +55,9 @@ impl WholeWorld {
             self.answered += u64::from(is_answered && self.run.open.contains_key(&number));
             if answer.as_ref().is_err_and(|error| error.is::<Silence>()) {
                 self.unanswered(node, number, life);
+            }
+            if answer.as_ref().is_err_and(is_transport_error) {
+                self.told(|recorder| recorder.operation_abandoned(number));
             }
             answers::answered(self, number, answer.map_err(|error| format!("{error:#}")));
         }

@@ -13,6 +13,7 @@ use tokio::sync::{Notify, mpsc};
 use super::clock::true_ms;
 use super::place::Place;
 use super::record::Seen;
+use crate::history::WriteOutcome;
 use crate::plan::Range;
 use crate::worlds::quick::Planted;
 use crate::worlds::simulated::Stored;
@@ -57,14 +58,15 @@ impl WholeDisk {
         self.under_way.is_empty()
     }
 
-    fn apply(&mut self, batch: &[Row]) {
+    fn apply(&mut self, batch: &[Row]) -> WriteOutcome {
         if self.planted == Some(Planted::LoseWrites) {
             self.lost += 1;
             if self.lost.is_multiple_of(LOST_WRITES) {
-                return;
+                return WriteOutcome::Lost;
             }
         }
         self.stored.apply(batch.to_vec());
+        WriteOutcome::Durable
     }
 }
 
@@ -78,7 +80,7 @@ pub(super) fn crash(place: &Place, at_ms: u64) {
     let under_way = std::mem::take(&mut disk.under_way);
     let kept = place.chance.at_ms(at_ms).at(CRASH).at(incarnation).below(under_way.len() as u64 + 1) as usize;
     for (_, batch) in under_way.into_iter().take(kept) {
-        disk.apply(&batch);
+        place.record.add(at_ms, place.index, Seen::WriteEnded(disk.apply(&batch)));
         place.record.add(at_ms, place.index, Seen::Landed(batch));
     }
 }
@@ -192,6 +194,7 @@ impl MemoryStore {
         }
         if std::mem::take(&mut disk.fails) {
             disk.failures += 1;
+            self.place.record.add(true_ms(), self.place.index, Seen::WritesFailed);
             disk.under_way.clear();
             disk.opened += 1;
             self.reports.send(Report::Failed("planned".into())).ok();
@@ -201,7 +204,7 @@ impl MemoryStore {
         let group: Vec<_> = disk.under_way.drain(..committing).collect();
         let last = group.last().map(|(id, _)| *id);
         for (_, batch) in group {
-            disk.apply(&batch);
+            self.place.record.add(true_ms(), self.place.index, Seen::WriteEnded(disk.apply(&batch)));
             self.place.record.add(true_ms(), self.place.index, Seen::Landed(batch));
         }
         if disk.planted != Some(Planted::SendBeforeDurable)

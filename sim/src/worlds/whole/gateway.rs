@@ -171,6 +171,9 @@ impl WholeWorld {
                 Poll::Ready(heard) => {
                     errand.gateway.set_links(PeerLinks::Open);
                     self.apply_links(&mut errand);
+                    if heard.as_ref().is_err_and(super::answers::is_transport_error) {
+                        self.told(|recorder| recorder.operation_abandoned(errand.number));
+                    }
                     answers::answered(self, errand.number, heard.map_err(|error| format!("{error:#}")));
                 }
             }

@@ -8,6 +8,7 @@ use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
 use crate::checks::{Continuity, Way};
+use crate::history::WriteOutcome;
 use crate::worlds::Step;
 
 /// The number of bytes at the end of a frame that are hashed. They are part of its signature, which depends on all
@@ -19,6 +20,10 @@ pub(super) enum Seen {
     Ended,
     Wrote(Vec<Row>),
     Landed(Vec<Row>),
+    // The oldest pending write has ended. Only the recorder reads this event and the next two.
+    WriteEnded(WriteOutcome),
+    WritesFailed,
+    Torn(Row),
     Published { before: Arc<View>, after: Arc<View>, wall: Wall },
     Sent(Vec<u8>),
     Returned(Vec<u8>),
@@ -69,6 +74,7 @@ impl Record {
             Seen::Told { app, .. } => inner.tell(at_ms, node, app.as_bytes()),
             Seen::Booted { .. } | Seen::Wrote(_) | Seen::Landed(_) | Seen::Published { .. } => {}
             Seen::Secrets(_) | Seen::LetIn { .. } => {}
+            Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) => {}
         }
         inner.unseen.push(Entry { at_ms, node, what });
     }

@@ -1,6 +1,6 @@
 //! Runs a plan from start to verdict in the whole world. The result is a pure function of the plan.
 
-use symbolon_engine::RunMode;
+use symbolon_engine::{Reseed, RunMode};
 
 use super::world::WholeWorld;
 use crate::model::Sense;
@@ -29,6 +29,15 @@ pub fn run(plan: &Plan) -> Outcome {
 
 pub fn run_planted(plan: &Plan, planted: Option<Planted>) -> Outcome {
     play(plan, planted, RunMode::Plain)
+}
+
+/// Runs a plan, perhaps reseeded, and records its history and details.
+pub fn inspect(plan: &Plan, planted: Option<Planted>, reseed: Option<Reseed>) -> Verdict {
+    let mut world = WholeWorld::new(plan, planted, reseed.map_or(RunMode::Plain, RunMode::Reseeded));
+    world.record_history();
+    world.told(|recorder| recorder.record_details());
+    let ended = end::play(&mut world, planted);
+    end::verdict(&mut world.run, ended, world.record.hash())
 }
 
 /// Runs a plan in the mode `how`, perhaps with a planted bug. Reseeding does not change the latency of TCP segments,

@@ -195,7 +195,8 @@ impl Nodes for WholeWorld {
     fn tear_disk(&mut self, node: usize) {
         self.kill(node);
         let chance = self.places[node].chance.at_ms(self.at_ms).at(self.incarnation(node));
-        self.places[node].disk().stored.tear(chance.at(disk::TEAR));
+        let torn = self.places[node].disk().stored.tear(chance.at(disk::TEAR));
+        torn.into_iter().for_each(|row| self.record.add(self.at_ms, node, Seen::Torn(row)));
     }
 
     fn slow_disk(&mut self, node: usize, by: Span) {

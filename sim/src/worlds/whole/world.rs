@@ -113,12 +113,6 @@ impl WholeWorld {
         places.iter().for_each(|place| settle(&mut sim, place, &places, &weather, (plan, planted)));
         let (desk, jobs) = Desk::new();
         sim.host(DESK, move || desk::sit(jobs.clone()));
-        run.recorder = recording.then(|| {
-            let names = plan.nodes.clone();
-            let mut recorder = Recorder::new(names, places.iter().map(|place| place.keys().node()).collect(), None);
-            recorder.be_patient(CALL_MS);
-            Box::new(recorder)
-        });
         let liveness = Liveness::new(plan);
         let caller = |(node, name): (usize, &String)| HttpCaller::new(liveness.monitor(node, desk::api(name)));
         let mut world = WholeWorld {
@@ -150,8 +144,18 @@ impl WholeWorld {
             respawns: BTreeMap::new(),
             places,
         };
+        if recording {
+            world.record_history();
+        }
         (0..plan.nodes.len()).for_each(|node| world.entrusted(node));
         world
+    }
+
+    pub(super) fn record_history(&mut self) {
+        let ids = self.places.iter().map(|place| place.keys().node()).collect();
+        let mut recorder = Recorder::new(self.run.plan.nodes.clone(), ids, None);
+        recorder.be_patient(CALL_MS);
+        self.run.recorder = Some(Box::new(recorder));
     }
 
     /// Lets one step of time pass. Returns false once something has failed.
@@ -244,6 +248,7 @@ impl WholeWorld {
             let observation = match &what {
                 Seen::Booted { view, disk } => Observation::Booted { view, disk: *disk },
                 Seen::Ended => Observation::Ended,
+                Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) => continue,
                 Seen::Wrote(rows) => {
                     let place = &self.places[node];
                     Observation::Wrote(Batch::new(rows, &place.keys(), &place.crypto))
@@ -362,6 +367,9 @@ fn told(recorder: &mut Recorder, at_ms: u64, node: usize, what: &Seen) {
         Seen::Booted { view, disk } => recorder.up(node, view, *disk == Continuity::Kept),
         Seen::Ended => recorder.down(node),
         Seen::Wrote(rows) => recorder.wrote(node, rows),
+        Seen::WriteEnded(outcome) => recorder.write_ended(node, *outcome),
+        Seen::WritesFailed => recorder.writes_failed(node),
+        Seen::Torn(row) => recorder.row_torn(node, row),
         Seen::Published { after, .. } => recorder.published(node, after),
         Seen::Noted(fact) => recorder.fact(node, fact),
         _ => {}

@@ -1,0 +1,215 @@
+//! Summarizes a node's published view as a few short fields for the debugger, in the names of the plan. Secrets and
+//! random ids never appear in them.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use symbolon_core::admission::{Standing, standing};
+use symbolon_core::crdt::{Dot, Hlc, MAX_SEQ, NodeId, ReplicaId};
+use symbolon_core::state::{Client, EntryKind, Group, Scope, View, status};
+use symbolon_engine::history::Fields;
+
+use super::Recorder;
+use super::details::{Inspector, join_bounded};
+use crate::history::carried::entries;
+use crate::history::{Place, names};
+
+/// The fields of a running node. Fields without a value are omitted.
+pub(super) fn fields(recorder: &Recorder, inspector: &Inspector, node: usize, view: &View) -> Fields {
+    let state = State { recorder, inspector, node, view };
+    let (objects, (revocations, other_entries)) = (state.objects(), state.entries());
+    let alarms = view.readiness.alarms.iter().map(|(name, _)| (*name).to_owned());
+    let (live, all) = (view.cells.live_len(), view.cells.len());
+    let fields = [
+        ("readiness", state.readiness()),
+        ("alarms", join_bounded(alarms, ", ")),
+        ("incarnation", recorder.nodes[node].incarnations.to_string()),
+        ("version vector", state.vector()),
+        ("peers", state.peers()),
+        ("signing keys", state.signing_keys()),
+        ("verification keys", state.verification_keys()),
+        ("wrapping keys", state.wrapping_keys()),
+        ("users", state.list(&objects, "user ", |object| state.user(object))),
+        ("groups", state.list(&objects, "group ", |object| presence(view.get::<Group>(object.id).is_some()))),
+        ("clients", state.list(&objects, "client ", |object| state.client(object))),
+        ("scopes", state.list(&objects, "scope ", |object| presence(view.get::<Scope>(object.id).is_some()))),
+        ("revocations", revocations),
+        ("other entries", other_entries),
+        ("cells", format!("{live} live, {} deleted", all - live)),
+    ];
+    fields.into_iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+struct State<'a> {
+    recorder: &'a Recorder,
+    inspector: &'a Inspector,
+    node: usize,
+    view: &'a View,
+}
+
+/// A user, a client or the like, with a summary of all its cells.
+struct Object<'a> {
+    name: &'a str,
+    id: &'a str,
+    /// The latest change.
+    latest: (Hlc, Dot),
+    /// Whether one of the cells has concurrent values.
+    has_conflict: bool,
+}
+
+fn presence(is_present: bool) -> String {
+    if is_present { "present" } else { "deleted" }.into()
+}
+
+impl<'a> State<'a> {
+    fn readiness(&self) -> String {
+        let mut reasons: Vec<&str> = self.view.readiness.reported().map(|(name, _)| *name).collect();
+        reasons.dedup();
+        match (reasons.is_empty(), self.view.is_caught_up) {
+            (true, true) => "ready".into(),
+            (true, false) => "ready, but not caught up on revocations".into(),
+            (false, _) => format!("not ready: {}", reasons.join(", ")),
+        }
+    }
+
+    /// An incarnation as `n2`, or as `n2#3` if it is not the first of its node.
+    fn incarnation(&self, id: ReplicaId) -> String {
+        match self.inspector.incarnations.get(&id) {
+            Some((node, 1)) => self.recorder.book.history.node(*node).to_owned(),
+            Some((node, number)) => format!("{}#{number}", self.recorder.book.history.node(*node)),
+            None => format!("{}#?", self.recorder.named(id.node)),
+        }
+    }
+
+    /// The version vector, with the closed incarnations last.
+    fn vector(&self) -> String {
+        let mut vector: Vec<(ReplicaId, u64)> = self.view.cells.vector().iter().collect();
+        vector.sort_by_cached_key(|(id, seq)| (*seq == MAX_SEQ, self.inspector.incarnations.get(id)));
+        let entry = |(id, seq)| match seq {
+            MAX_SEQ => format!("{}:closed", self.incarnation(id)),
+            _ => format!("{}:{seq}", self.incarnation(id)),
+        };
+        join_bounded(vector.into_iter().map(entry), ", ")
+    }
+
+    /// The peers, grouped by their status.
+    fn peers(&self) -> String {
+        let (view, unreachable) = (self.view, &self.inspector.nodes[self.node].unreachable);
+        let known = view.nodes.keys().chain(view.pinned.keys()).filter(|id| **id != view.identity.node);
+        let known: BTreeSet<(usize, NodeId)> = known.map(|id| (self.recorder.place(*id), *id)).collect();
+        let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (peer, id) in known {
+            let status = match standing(view, id) {
+                Standing::Left => "left",
+                Standing::PutOut => "expelled",
+                Standing::Stranger => "not admitted",
+                Standing::Member if unreachable.contains(&id) => "unreachable",
+                Standing::Member if !view.nodes.contains_key(&id) => "no record yet",
+                Standing::Member => "member",
+            };
+            groups.entry(status).or_default().push(self.recorder.book.history.node(peer));
+        }
+        join_bounded(groups.into_iter().map(|(status, peers)| format!("{status}: {}", peers.join(" "))), "; ")
+    }
+
+    /// A signing key as `k1 of n2`.
+    fn key(&self, kid: &str) -> &'a str {
+        let names = &self.recorder.names;
+        names.known(kid).map_or("unnamed", |key| names.name(key).trim_start_matches("key "))
+    }
+
+    fn signing_keys(&self) -> String {
+        let Some(record) = self.view.nodes.get(&self.view.identity.node) else { return String::new() };
+        let keys = record.token_keys.iter().map(|key| {
+            let stage = if self.view.key_is_withdrawn(&key.kid) { "withdrawn" } else { names::stage(key.stage) };
+            format!("{}: {stage}", self.key(&key.kid))
+        });
+        join_bounded(keys, "; ")
+    }
+
+    /// The keys whose tokens the node accepts, grouped by their owner.
+    fn verification_keys(&self) -> String {
+        let mut owners: BTreeMap<usize, BTreeSet<&str>> = BTreeMap::new();
+        for (kid, key) in &self.view.token_keys {
+            let number = self.key(kid).split(' ').next().unwrap_or_default();
+            owners.entry(self.recorder.place(key.owner)).or_default().insert(number);
+        }
+        let history = &self.recorder.book.history;
+        let owner = |(owner, keys)| format!("{}: {}", history.node(owner), Vec::from_iter(keys).join(" "));
+        join_bounded(owners.into_iter().map(|entry: (usize, BTreeSet<&str>)| owner(entry)), "; ")
+    }
+
+    fn wrapping_keys(&self) -> String {
+        let (names, wrapping) = (&self.recorder.names, &self.view.wrapping);
+        let keys = wrapping.keys.iter().enumerate().map(|(index, key)| {
+            let name = names.known(&key.id.to_string()).map_or("unnamed", |key| names.name(key));
+            let usage = if wrapping.sealing == Some(index) { " (encrypts)" } else { "" };
+            format!("{}{usage}", name.trim_start_matches("wrapping "))
+        });
+        join_bounded(keys, ", ")
+    }
+
+    /// All objects that have cells, the most recently changed first.
+    fn objects(&self) -> Vec<Object<'a>> {
+        let mut objects: BTreeMap<Place, Object<'a>> = BTreeMap::new();
+        for (key, cell) in self.view.cells.iter() {
+            let latest = cell.ops().iter().map(|op| (op.hlc, op.dot)).max();
+            let (Some(subject), Some(latest)) = (self.recorder.known_subject(key), latest) else { continue };
+            let (name, id) = (self.recorder.names.name(subject), names::user(key).unwrap_or(&key.id));
+            let object = objects.entry(subject).or_insert(Object { name, id, latest, has_conflict: false });
+            object.latest = object.latest.max(latest);
+            let mut values = cell.siblings().map(|sibling| sibling.value);
+            object.has_conflict |= values.next().is_some_and(|first| values.any(|other| other != first));
+        }
+        let mut objects: Vec<Object<'a>> = objects.into_values().collect();
+        objects.sort_by_key(|object| Reverse(object.latest));
+        objects
+    }
+
+    /// Lists the objects of one kind, each with its state and the dot of its latest change.
+    fn list(&self, objects: &[Object<'_>], kind: &str, state: impl Fn(&Object<'_>) -> String) -> String {
+        let objects: Vec<&Object<'_>> = objects.iter().filter(|object| object.name.starts_with(kind)).collect();
+        let parts = objects.into_iter().map(|object| {
+            let (name, Dot { replica, seq }) = (&object.name[kind.len()..], object.latest.1);
+            let conflict = if object.has_conflict { ", concurrent values" } else { "" };
+            format!("{name}: {}{conflict} ({}:{seq})", state(object), self.incarnation(replica))
+        });
+        join_bounded(parts, "; ")
+    }
+
+    fn user(&self, object: &Object<'_>) -> String {
+        let Some(user) = self.view.user(object.id) else { return "deleted".into() };
+        let role = if self.view.is_admin(object.id) { ", admin" } else { "" };
+        format!("{}{role}", if user.is_disabled { "disabled" } else { "enabled" })
+    }
+
+    fn client(&self, object: &Object<'_>) -> String {
+        match self.view.get::<Client>(object.id) {
+            Some(client) if object.name.ends_with(&client.name) => "present".into(),
+            Some(client) => format!("named “{}”", client.name),
+            None if self.view.is_denied(status::CLIENTS, object.id) => "deleted".into(),
+            None => "absent".into(),
+        }
+    }
+
+    /// The revocations, latest first, and the number of other expiring entries of each kind.
+    fn entries(&self) -> (String, String) {
+        let (recorder, mut revoked, mut others) = (self.recorder, Vec::new(), BTreeMap::<&str, usize>::new());
+        for (_, id, value) in self.view.entries.iter() {
+            let item = entries(*id, value).iter().filter_map(|one| recorder.known.get(one).copied()).max();
+            let subject = item.and_then(|item| recorder.book.history.items[item].about.first());
+            let name = subject.map_or("an unnamed object", |subject| recorder.names.name(*subject));
+            match id.kind {
+                EntryKind::TOKEN | EntryKind::SESSION => revoked.push((item, "", name)),
+                EntryKind::CUTOFF => revoked.push((item, "cutoff for ", name)),
+                EntryKind::STATEMENT => *others.entry("a membership statement").or_default() += 1,
+                EntryKind::INVITATION => *others.entry("a node invitation").or_default() += 1,
+                _ => *others.entry(name).or_default() += 1,
+            }
+        }
+        revoked.sort_by_key(|(item, ..)| Reverse(*item));
+        let revoked = revoked.into_iter().map(|(_, prefix, name)| format!("{prefix}{name}"));
+        let others = others.into_iter().map(|(name, count)| format!("{count} × {}", name.trim_start_matches("a ")));
+        (join_bounded(revoked, ", "), join_bounded(others, ", "))
+    }
+}
