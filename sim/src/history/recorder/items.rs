@@ -217,7 +217,7 @@ impl Recorder {
     }
 }
 
-fn deed(name: &str, key: &CellId, value: Option<&Value>) -> String {
+pub(super) fn deed(name: &str, key: &CellId, value: Option<&Value>) -> String {
     let is_denial = [status::CLIENTS, status::KEYS, status::USERS].contains(&key.collection);
     match value {
         Some(value) if is_denial && *value == status::denied() => format!("deny {name}"),

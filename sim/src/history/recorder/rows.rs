@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use symbolon_core::crdt::{Dot, NodeId};
+use symbolon_core::crdt::Op;
 use symbolon_core::replica::{Row, Table};
-use symbolon_core::state::{CellId, EntryId, View};
+use symbolon_core::state::{CellId, EntryId, EntryKind, Value, View};
 use symbolon_core::wire::row;
 
 use super::Recorder;
 use super::details::join_bounded;
+use super::items::deed;
 use crate::history::carried::{Spreading, entries};
-use crate::history::{Place, names};
+use crate::history::{Item, Place, names};
 
 /// A function that describes rows of a node, and returns their subjects.
 pub(super) type Describe = fn(&Recorder, usize, &[Row]) -> (String, Vec<Place>);
@@ -41,9 +42,8 @@ pub(super) fn describe_stored(recorder: &Recorder, _: usize, rows: &[Row]) -> (S
     let mut about = Vec::new();
     let parts = rows.iter().map(|row| match row::read_cell_key(&row.key) {
         Ok(key) if row.table == Table::Cells => {
-            let subject = recorder.known_subject(&key);
-            about.extend(subject);
-            format!("a stored row of {}", subject.map_or("replicated data", |subject| recorder.names.name(subject)))
+            about.extend(recorder.known_subject(&key));
+            format!("a stored row of {}", recorder.object_name(&key))
         }
         _ => "a stored row of the version vector".to_owned(),
     });
@@ -59,24 +59,30 @@ struct Summary<'a> {
     about: BTreeSet<Place>,
 }
 
-impl Summary<'_> {
+impl<'a> Summary<'a> {
     fn add(&mut self, part: String) {
         if !self.parts.contains(&part) {
             self.parts.push(part);
         }
     }
 
-    /// Adds an item of the history. Returns false if the history does not have it.
-    fn item(&mut self, name: Spreading) -> bool {
-        let history = &self.recorder.book.history;
-        let Some(item) = self.recorder.known.get(&name).map(|item| &history.items[*item]) else { return false };
+    /// The item of the history with this id. Its subjects become subjects of the write.
+    fn item(&mut self, id: Spreading) -> Option<&'a Item> {
+        let item = &self.recorder.book.history.items[*self.recorder.known.get(&id)?];
         self.about.extend(&item.about);
+        Some(item)
+    }
+
+    /// Adds a change to the object `name`, by the title of its step. Where writes are attributed to steps by their
+    /// time, a title that does not mention the object may belong to a concurrent step, so `derived` is used instead.
+    fn change(&mut self, item: &Item, name: &str, derived: String) {
+        let is_mentioned = item.what.split([' ', ':']).any(|word| name.rsplit(' ').next() == Some(word));
+        let is_reliable = item.step.is_some() && (self.recorder.patience_ms == 0 || is_mentioned);
+        let what = if is_reliable { &item.what } else { &derived };
         self.add(match item.author == self.node {
-            true => format!("“{}”", item.what),
-            false if item.is_record => format!("the record of {}", history.node(item.author)),
-            false => format!("“{}” from {}", item.what, history.node(item.author)),
+            true => format!("“{what}”"),
+            false => format!("“{what}” from {}", self.recorder.book.history.node(item.author)),
         });
-        true
     }
 
     fn row(&mut self, row: &Row) {
@@ -84,14 +90,7 @@ impl Summary<'_> {
             (Table::Cells, value) => row::read_cell_key(&row.key).iter().for_each(|key| self.cell(key, value)),
             (Table::Expiring, Some(value)) => self.entry(&row.key, value),
             (Table::Expiring, None) => self.add("removal of expired entries".into()),
-            (Table::Records, Some(value)) => {
-                let Ok(record) = row::read_record(value) else { return };
-                if row.key != row::record_key(record.node) {
-                    self.add(format!("a former record of {}", self.name(record.node)));
-                } else if !self.item(Spreading::Record(record.node, record.version)) {
-                    self.add(format!("the record of {}", self.name(record.node)));
-                }
-            }
+            (Table::Records, Some(value)) => self.record(&row.key, value),
             (Table::Records, None) => self.add("removal of a node record".into()),
             (Table::Secrets, Some(_)) => self.add("a private key".into()),
             (Table::Secrets, None) => self.add("removal of a private key".into()),
@@ -109,24 +108,33 @@ impl Summary<'_> {
         }
     }
 
-    fn name(&self, node: NodeId) -> &str {
-        self.recorder.named(node)
+    fn record(&mut self, key: &[u8], value: &[u8]) {
+        let Ok(record) = row::read_record(value) else { return };
+        let owner = self.recorder.named(record.node);
+        if key != row::record_key(record.node) {
+            return self.add(format!("a former record of {owner}"));
+        }
+        let part = match self.item(Spreading::Record(record.node, record.version)) {
+            Some(item) if item.author == self.node => format!("“{}”", item.what),
+            _ => format!("the record of {owner}"),
+        };
+        self.add(part);
     }
 
     fn cell(&mut self, key: &CellId, value: Option<&[u8]>) {
-        let view = self.view;
-        let is_new = |dot: &Dot| view.is_none_or(|view| !view.cells.vector().knows(*dot));
-        let mut is_described = false;
+        let (view, name) = (self.view, self.recorder.object_name(key));
+        self.about.extend(self.recorder.known_subject(key));
+        let is_new = |op: &&Op<Value>| view.is_none_or(|view| !view.cells.vector().knows(op.dot));
         // An encrypted cell cannot be read, and is described by its key.
-        if let Some(cell) = value.and_then(|value| row::read_cell_row(value).ok()) {
-            for dot in cell.context().filter(is_new) {
-                is_described |= self.item(Spreading::Op(dot));
+        let cell = value.and_then(|value| row::read_cell_row(value).ok());
+        let mut is_described = false;
+        for op in cell.iter().flat_map(|cell| cell.ops()).filter(is_new) {
+            if let Some(item) = self.item(Spreading::Op(op.dot)) {
+                self.change(item, name, deed(name, key, op.value.as_ref()));
+                is_described = true;
             }
         }
         if !is_described {
-            let subject = self.recorder.known_subject(key);
-            self.about.extend(subject);
-            let name = subject.map_or("replicated data", |subject| self.recorder.names.name(subject));
             self.add(format!("{} of {name}", if value.is_some() { "an update" } else { "removal of a tombstone" }));
         }
     }
@@ -139,8 +147,16 @@ impl Summary<'_> {
         if all.iter().any(|one| !stored.contains(one)) {
             all.retain(|one| !stored.contains(one));
         }
-        if all.into_iter().filter(|one| self.item(*one)).count() == 0 {
-            self.add("an expiring entry".into());
+        for one in all {
+            let item = self.item(one);
+            let name = self.recorder.entry_name(kind, item);
+            match (kind, item) {
+                (EntryKind::TOKEN | EntryKind::SESSION, Some(item)) => {
+                    self.change(item, name, format!("revoke {name}"))
+                }
+                (EntryKind::CUTOFF, Some(item)) => self.change(item, name, format!("set a cutoff for {name}")),
+                _ => self.add(name.to_owned()),
+            }
         }
     }
 }
@@ -149,5 +165,27 @@ impl Recorder {
     /// The subject of a cell, if the history has one for it.
     pub(super) fn known_subject(&self, key: &CellId) -> Option<Place> {
         self.cell_subjects.get(key).copied().or_else(|| self.names.known(&format!("users/{}", names::user(key)?)))
+    }
+
+    /// The name of the user, client or other object that a cell belongs to.
+    pub(super) fn object_name(&self, key: &CellId) -> &str {
+        let name = self.known_subject(key).map_or("replicated data", |subject| self.names.name(subject));
+        let client = self.inspector.as_ref().and_then(|inspector| inspector.clients.get(&key.id));
+        client.filter(|_| name.starts_with("client ")).map_or(name, String::as_str)
+    }
+
+    /// The name of what an expiring entry is about. `item` is the entry in the history.
+    pub(super) fn entry_name(&self, kind: EntryKind, item: Option<&Item>) -> &str {
+        match (kind, item.and_then(|item| item.about.first())) {
+            (EntryKind::STATEMENT, _) => "a membership statement",
+            (EntryKind::INVITATION, _) => "a node invitation",
+            (_, None) => "an unnamed object",
+            (_, Some(subject)) => {
+                let mut clients = self.inspector.iter().flat_map(|inspector| &inspector.clients);
+                let client =
+                    clients.find(|(id, _)| kind == EntryKind::CUTOFF && self.names.known(id) == Some(*subject));
+                client.map_or(self.names.name(*subject), |(_, name)| name)
+            }
+        }
     }
 }

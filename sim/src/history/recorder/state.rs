@@ -1,5 +1,5 @@
-//! Summarizes a node's published view as a few short fields for the debugger, in the names of the plan. Secrets and
-//! random ids never appear in them.
+//! Summarizes a node's published view as a few short fields for the debugger, in the names of the plan. They contain
+//! no secrets.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +33,7 @@ pub(super) fn fields(recorder: &Recorder, inspector: &Inspector, node: usize, vi
         ("groups", state.list(&objects, "group ", |object| presence(view.get::<Group>(object.id).is_some()))),
         ("clients", state.list(&objects, "client ", |object| state.client(object))),
         ("scopes", state.list(&objects, "scope ", |object| presence(view.get::<Scope>(object.id).is_some()))),
+        ("other cells", state.list(&objects, "cell ", |object| presence(object.is_live))),
         ("revocations", revocations),
         ("other entries", other_entries),
         ("cells", format!("{live} live, {} deleted", all - live)),
@@ -55,6 +56,8 @@ struct Object<'a> {
     latest: (Hlc, Dot),
     /// Whether one of the cells has concurrent values.
     has_conflict: bool,
+    /// Whether one of the cells has a value.
+    is_live: bool,
 }
 
 fn presence(is_present: bool) -> String {
@@ -135,8 +138,8 @@ impl<'a> State<'a> {
             owners.entry(self.recorder.place(key.owner)).or_default().insert(number);
         }
         let history = &self.recorder.book.history;
-        let owner = |(owner, keys)| format!("{}: {}", history.node(owner), Vec::from_iter(keys).join(" "));
-        join_bounded(owners.into_iter().map(|entry: (usize, BTreeSet<&str>)| owner(entry)), "; ")
+        let owners = owners.into_iter().map(|(owner, keys)| (history.node(owner), Vec::from_iter(keys).join(" ")));
+        join_bounded(owners.map(|(owner, keys)| format!("{owner}: {keys}")), "; ")
     }
 
     fn wrapping_keys(&self) -> String {
@@ -155,9 +158,11 @@ impl<'a> State<'a> {
         for (key, cell) in self.view.cells.iter() {
             let latest = cell.ops().iter().map(|op| (op.hlc, op.dot)).max();
             let (Some(subject), Some(latest)) = (self.recorder.known_subject(key), latest) else { continue };
-            let (name, id) = (self.recorder.names.name(subject), names::user(key).unwrap_or(&key.id));
-            let object = objects.entry(subject).or_insert(Object { name, id, latest, has_conflict: false });
+            let (name, id) = (self.recorder.object_name(key), names::user(key).unwrap_or(&key.id));
+            let object =
+                objects.entry(subject).or_insert(Object { name, id, latest, has_conflict: false, is_live: false });
             object.latest = object.latest.max(latest);
+            object.is_live |= cell.is_live();
             let mut values = cell.siblings().map(|sibling| sibling.value);
             object.has_conflict |= values.next().is_some_and(|first| values.any(|other| other != first));
         }
@@ -197,19 +202,18 @@ impl<'a> State<'a> {
         let (recorder, mut revoked, mut others) = (self.recorder, Vec::new(), BTreeMap::<&str, usize>::new());
         for (_, id, value) in self.view.entries.iter() {
             let item = entries(*id, value).iter().filter_map(|one| recorder.known.get(one).copied()).max();
-            let subject = item.and_then(|item| recorder.book.history.items[item].about.first());
-            let name = subject.map_or("an unnamed object", |subject| recorder.names.name(*subject));
+            let name = recorder.entry_name(id.kind, item.map(|item| &recorder.book.history.items[item]));
             match id.kind {
                 EntryKind::TOKEN | EntryKind::SESSION => revoked.push((item, "", name)),
                 EntryKind::CUTOFF => revoked.push((item, "cutoff for ", name)),
-                EntryKind::STATEMENT => *others.entry("a membership statement").or_default() += 1,
-                EntryKind::INVITATION => *others.entry("a node invitation").or_default() += 1,
                 _ => *others.entry(name).or_default() += 1,
             }
         }
         revoked.sort_by_key(|(item, ..)| Reverse(*item));
         let revoked = revoked.into_iter().map(|(_, prefix, name)| format!("{prefix}{name}"));
-        let others = others.into_iter().map(|(name, count)| format!("{count} × {}", name.trim_start_matches("a ")));
+        let others = others
+            .into_iter()
+            .map(|(name, count)| format!("{count} × {}", name.trim_start_matches("a ").trim_start_matches("the ")));
         (join_bounded(revoked, ", "), join_bounded(others, ", "))
     }
 }
