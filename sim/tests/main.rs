@@ -9,6 +9,7 @@ mod coverage;
 mod errands;
 mod fleet;
 mod history;
+mod inspect;
 mod live_crash;
 mod live_push_lost;
 mod live_scenarios;
