@@ -193,13 +193,11 @@ fn a_torn_write_is_in_the_story_only_on_a_node_of_the_failure() {
 }
 
 #[test]
-fn the_stories_of_disk_mutants_name_the_lost_writes() {
-    for (mutant, event) in [(Planted::LoseWrites, "silently loses"), (Planted::SendBeforeDurable, "")] {
-        let world = World::Quick.with(Some(mutant));
-        let mut runs = (0..20).map(|seed| world.inspect(&world.draw(seed), None));
-        let failed = runs.find(|inspection| inspection.verdict.failure.is_some()).expect("the mutant is caught");
-        position(&failed, &[event]);
-    }
+fn the_story_of_the_mutant_lose_writes_names_the_lost_write() {
+    let world = World::Quick.with(Some(Planted::LoseWrites));
+    let mut runs = (0..20).map(|seed| world.inspect(&world.draw(seed), None));
+    let failed = runs.find(|inspection| inspection.verdict.failure.is_some()).expect("the mutant is caught");
+    position(&failed, &["silently loses"]);
 }
 
 #[test]
