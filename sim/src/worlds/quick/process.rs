@@ -10,7 +10,7 @@ use symbolon_engine::faults::CommitOutcome;
 
 use super::world::{QuickWorld, WorldEvent};
 use crate::checks::{Continuity, Observation};
-use crate::history::Kind;
+use crate::history::{Kind, WriteOutcome};
 use crate::plan::{Start, Verb};
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated;
@@ -42,6 +42,7 @@ impl QuickWorld<'_> {
         let batches = match self.nodes[node].disk.writes.finish_commit(commit) {
             Some(CommitOutcome::Durable(batches)) => batches,
             Some(CommitOutcome::Failed(_)) => {
+                self.told(|recorder| recorder.writes_failed(node));
                 return self.handle(node, Event::WriteFailed { reason: "planned".into() });
             }
             None => return,
@@ -56,8 +57,9 @@ impl QuickWorld<'_> {
 
     fn land(&mut self, node: usize, batch: Vec<symbolon_core::replica::Row>) {
         if self.planted == Some(Planted::LoseWrites) && self.run.chance.at(DISK).at(self.at_ms).permille(100) {
-            return;
+            return self.told(|recorder| recorder.write_ended(node, WriteOutcome::Lost));
         }
+        self.told(|recorder| recorder.write_ended(node, WriteOutcome::Durable));
         self.see(node, &Observation::Landed(&batch));
         self.nodes[node].disk.stored.apply(batch);
     }
