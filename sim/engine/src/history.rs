@@ -2,12 +2,14 @@
 //! passed through. It is plain data that belongs to no world. It is recorded only on request, and decides nothing.
 
 mod details;
+mod export;
 mod scribe;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use details::{Details, DiskWrite, Fields, Moment, Operation, StateChange, WriteOutcome};
+pub use export::{Format, ReturnBeforeCall, export};
 pub use scribe::Scribe;
 
 /// The most entries, and the most messages, that a history keeps. Later ones are only counted.

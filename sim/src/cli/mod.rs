@@ -15,7 +15,9 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
 pub use symbolon_engine::cli::Ended;
-use symbolon_engine::cli::{Determinism, Explain, Fuzz, Merge, Replay, Shrink, Steps, Timeline, Traces, exit};
+use symbolon_engine::cli::{
+    Determinism, Explain, ExportHistory, Fuzz, Merge, Replay, Shrink, Steps, Timeline, Traces, exit,
+};
 
 use crate::simulation::{Simulation, World};
 use crate::worlds::quick::Planted;
@@ -40,6 +42,8 @@ enum Verb {
     Replay(In<Replay>),
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
     Timeline(In<Timeline>),
+    /// Exports the client operations of a seed or a plan for an independent checker, such as Porcupine or Knossos.
+    History(In<ExportHistory>),
     /// Prints a timeline from the recordings of real nodes. Nodes with the same letter have the same state.
     Recording(recording::RecordingOptions),
     /// Finds the point in time after which a failure was inevitable.
@@ -98,6 +102,7 @@ pub fn main() -> ExitCode {
         Verb::Merge(merge) => merge.run_with_mode_names(World::mode_of),
         Verb::Replay(replay) => replay.run(Replay::run),
         Verb::Timeline(timeline) => timeline.run(Timeline::run),
+        Verb::History(history) => history.run(ExportHistory::run),
         Verb::Recording(arguments) => recording::recording(&arguments),
         Verb::Explain(explain) => explain.run(Explain::run),
         Verb::Shrink(shrink) => shrink.run(Shrink::run),

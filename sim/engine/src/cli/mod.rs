@@ -9,6 +9,7 @@ mod bugs;
 mod determinism;
 mod explain;
 mod fuzz;
+mod history;
 mod merge;
 mod replay;
 mod shrink;
@@ -23,6 +24,7 @@ pub use bugs::Bugs;
 pub use determinism::{Determinism, Steps, Traces};
 pub use explain::Explain;
 pub use fuzz::Fuzz;
+pub use history::ExportHistory;
 pub use merge::Merge;
 pub use replay::{Replay, Timeline};
 pub use shrink::{Shrink, Shrinking};
@@ -104,6 +106,8 @@ enum Verb {
     Replay(Replay),
     /// Prints only the timeline of a seed or a plan. Nodes with the same letter have the same state.
     Timeline(Timeline),
+    /// Exports the client operations of a seed or a plan for an independent checker, such as Porcupine or Knossos.
+    History(ExportHistory),
     /// Finds the point in time after which a failure was inevitable.
     Explain(Explain),
     /// Finds the smallest plan that fails in the same way as a seed or a plan.
@@ -134,6 +138,7 @@ pub fn main(world: &impl World) -> ExitCode {
         Verb::Merge(merge) => merge.run(),
         Verb::Replay(replay) => replay.run(&world),
         Verb::Timeline(timeline) => timeline.run(&world),
+        Verb::History(history) => history.run(&world),
         Verb::Explain(explain) => explain.run(&world),
         Verb::Shrink(shrink) => shrink.run(&world),
         Verb::Determinism(determinism) => determinism.run(&world),

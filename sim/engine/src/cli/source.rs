@@ -49,6 +49,10 @@ pub(super) struct Selection {
 }
 
 impl Selection {
+    pub(super) fn new(plan: Source, seed: Option<u64>) -> Selection {
+        Selection { plan, seed }
+    }
+
     /// Reads the plan from its file, or generates it from the seed as this world does.
     pub(super) fn read<W: World>(&self, world: &W) -> Result<W::Plan, Misasked> {
         let mut plan = match &self.plan {
