@@ -9,6 +9,7 @@ mod coverage;
 mod errands;
 mod fleet;
 mod history;
+mod history_export;
 mod live_crash;
 mod live_push_lost;
 mod live_scenarios;
