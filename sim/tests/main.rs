@@ -10,6 +10,7 @@ mod errands;
 mod fleet;
 mod history;
 mod history_export;
+mod inspect;
 mod live_crash;
 mod live_push_lost;
 mod live_scenarios;

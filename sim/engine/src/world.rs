@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 use crate::history::{Details, History};
-use crate::report::story::{Sentence, story};
+use crate::report::story::{Sentence, story_with_writes};
+use crate::search::{Branch, Exploration};
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
 pub trait World: Clone + Send + Sync {
@@ -74,6 +75,25 @@ pub trait World: Clone + Send + Sync {
     fn inspect(&self, plan: &Self::Plan, reseed: Option<Reseed>) -> Inspection {
         Inspection::new(self.run(plan, reseed.map_or(RunMode::WithHistory, RunMode::Reseeded)), Details::default())
     }
+
+    /// Runs a plan for [guided search](crate::search), and records its coverage. Recording must not change the run.
+    ///
+    /// The default derives coverage from [`Verdict::reached`].
+    fn explore(&self, plan: &Self::Plan) -> Exploration {
+        Exploration::from_verdict(self.run(plan, RunMode::Plain))
+    }
+
+    /// Derives a new plan from a run that the search kept, typically by adding a fault right after one of its writes or
+    /// sends. A correct system must pass the new plan, and [`Plan::read`] must accept its text. With `None`, the
+    /// search starts from a fresh seed instead.
+    ///
+    /// The default keeps the steps and replaces the seed.
+    fn branch(&self, from: &Branch<'_, Self::Plan>) -> Option<Self::Plan> {
+        let mut plan = from.plan.clone();
+        // TOML integers are signed.
+        plan.reseed(from.rng.word() >> 1);
+        Some(plan)
+    }
 }
 
 /// A run with everything that was recorded about it.
@@ -89,9 +109,10 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// Combines the records of a run, and derives the story of its failure from the history.
+    /// Combines the records of a run, and derives the story of its failure from the history and the writes.
     pub fn new(verdict: Verdict, details: Details) -> Inspection {
-        let story = verdict.history.as_deref().map(story).unwrap_or_default();
+        let history = verdict.history.as_deref();
+        let story = history.map(|history| story_with_writes(history, &details.writes)).unwrap_or_default();
         Inspection { verdict, details, story }
     }
 }
