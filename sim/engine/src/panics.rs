@@ -10,6 +10,8 @@ static QUIET_CALLS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
     static FIRST_MESSAGE: Cell<Option<String>> = const { Cell::new(None) };
+    /// The number of calls to [`quietly`] that are in progress on this thread.
+    static OWN_QUIET_CALLS: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Returns the message of the first panic on this thread since the previous call, even if that panic was caught.
@@ -21,18 +23,25 @@ pub fn take() -> Option<String> {
 }
 
 /// Runs worlds without printing panic messages: a failed assertion of a node is a panic, which the run reports as its
-/// verdict.
+/// verdict. This silences the calling thread and all unnamed threads, such as those that `run` spawns. Other tests,
+/// whose threads have names, still print their panics.
 pub fn quietly<T>(run: impl FnOnce() -> T) -> T {
     struct Quiet;
     impl Drop for Quiet {
         fn drop(&mut self) {
             QUIET_CALLS.fetch_sub(1, Ordering::Relaxed);
+            OWN_QUIET_CALLS.set(OWN_QUIET_CALLS.get() - 1);
         }
     }
     install_hook();
     QUIET_CALLS.fetch_add(1, Ordering::Relaxed);
+    OWN_QUIET_CALLS.set(OWN_QUIET_CALLS.get() + 1);
     let _quiet = Quiet;
     run()
+}
+
+fn is_quiet() -> bool {
+    OWN_QUIET_CALLS.get() > 0 || QUIET_CALLS.load(Ordering::Relaxed) > 0 && std::thread::current().name().is_none()
 }
 
 fn install_hook() {
@@ -43,9 +52,21 @@ fn install_hook() {
             let message = || info.payload_as_str().unwrap_or("a panic without a message").to_owned();
             // The slot is gone while a thread's destructors run.
             FIRST_MESSAGE.try_with(|first| first.set(first.take().or_else(|| Some(message())))).ok();
-            if QUIET_CALLS.load(Ordering::Relaxed) == 0 {
+            if !is_quiet() {
                 former(info);
             }
         }));
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quiet_run_does_not_silence_other_named_threads() {
+        let on = |thread: std::thread::Builder| thread.spawn(is_quiet).unwrap().join().unwrap();
+        let named = || std::thread::Builder::new().name("another test".into());
+        assert_eq!(quietly(|| [is_quiet(), on(std::thread::Builder::new()), on(named())]), [true, true, false]);
+    }
 }

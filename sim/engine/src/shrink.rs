@@ -258,6 +258,21 @@ impl<'a, P: Plan, R: FnMut(&P) -> Option<Failure>> Shrinker<'a, P, R> {
     }
 }
 
+/// The text of a plan, for a file that must replay it.
+///
+/// # Errors
+/// The text cannot be read back.
+pub(crate) fn replayable_text<P: Plan>(plan: &P) -> Result<String, String> {
+    let text = plan.text();
+    match P::read("plan", &text) {
+        Ok(_) => Ok(text),
+        Err(problem) => Err(format!(
+            "the plan cannot be saved, because its text cannot be read back. Requests must have a TOML \
+             representation; use an enum or a struct with fields.\n{problem}"
+        )),
+    }
+}
+
 /// Whether a plan can be written to a file and read back.
 fn is_sound<P: Plan>(plan: &P) -> bool {
     P::read("", &plan.text()).is_ok()

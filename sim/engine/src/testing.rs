@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::fleet::{command, quietly};
 use crate::hunt::hunt;
-use crate::shrink::shrink;
+use crate::shrink::{replayable_text, shrink};
 use crate::text;
 use crate::world::{Plan, RunMode, World};
 
@@ -20,7 +20,8 @@ pub fn assert_seeds_pass<W: World>(world: &W, seeds: Range<u64>) {
     for seed in seeds {
         let plan = world.draw(seed);
         if let Some(report) = quietly(|| failure_report(world, &plan)) {
-            panic!("seed {seed} failed; replay it with `{}`\n{report}", command(world, "replay", &seed.to_string()));
+            let replay = command(world, "replay", &seed.to_string());
+            panic!("seed {seed} failed; if the program has this test's settings, `{replay}` replays it\n{report}");
         }
     }
 }
@@ -61,7 +62,12 @@ fn failure_report<W: World>(world: &W, plan: &W::Plan) -> Option<String> {
     let Some(shrunk) = shrink(world, plan, world.bound()) else {
         return Some(report + "\nA second run passed, so the system is not deterministic; run `determinism`.");
     };
-    write!(report, "\nShrunk plan\n\n{}\nEvents that led to its failure\n", shrunk.plan.text()).ok();
+    write!(
+        report,
+        "\nShrunk plan\n\n{}\nEvents that led to its failure\n",
+        replayable_text(&shrunk.plan).unwrap_or_else(|problem| problem)
+    )
+    .ok();
     for sentence in world.inspect(&shrunk.plan, None).story {
         writeln!(report, "  {}", sentence.text).ok();
     }

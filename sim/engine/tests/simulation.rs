@@ -1,14 +1,16 @@
 //! Tests each fault and each phase of a cluster simulation, with a machine that reports what it observes.
 
+#![allow(clippy::unwrap_used, reason = "helper functions of tests")]
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use symbolon_engine::cluster::{
-    Action, Check, Cluster, Effect, Event, Machine, Nodes, Request, Schedule, Simulation, System,
+    Action, Check, Cluster, Effect, Event, Machine, Nodes, Request, Schedule, Scheduled, Simulation, System,
 };
 use symbolon_engine::history::{Fate, History, Loss, WriteOutcome};
 use symbolon_engine::testing::{assert_mutants_caught, assert_seeds_pass};
-use symbolon_engine::{Bug, Inspection, KeyedRng, Plan, RunMode, World};
+use symbolon_engine::{Bug, Inspection, KeyedRng, Plan, RunMode, Span, World};
 
 #[path = "../examples/counter.rs"]
 #[allow(dead_code)]
@@ -339,11 +341,13 @@ fn an_invalid_plan_is_refused_with_its_cause() {
     let cases = [
         ("", (5, "n9", r#"{ pause = "1s" }"#), "step 1 (at 5ms): unknown node \"n9\""),
         ("", (5, "", r#"{ pause = "1s" }"#), "requires a node"),
-        ("", (5, "n1", r#"{ one-way = { from = ["n1"], to = ["n2"], for = "1s" } }"#), "remove `on`"),
+        ("", (5, "n1", r#"{ one-way = { from = ["n1"], to = ["n2"], for = "1s" } }"#), "`on` does not apply"),
         ("", (5, "", r#"{ one-way = { from = ["n1"], to = ["n1"], for = "1s" } }"#), "\"n1\" twice"),
         ("", (5, "", r#"{ partition = { groups = [["n1", "n2"]], for = "1s" } }"#), "two sides"),
         ("", (5, "n1", "{ drift = -1000000 }"), "parts per million"),
-        ("lost = 1001", (5, "n1", "{ call = 1 }"), "`faults.lost`"),
+        ("lost = 1001", (5, "n1", "{ call = 1 }"), "thousandths"),
+        ("lost = 0.1", (5, "n1", "{ call = 1 }"), "thousandths"),
+        ("", (2001, "n1", "{ call = 1 }"), "increase `until`"),
     ];
     for (faults, step, cause) in cases {
         let error = Schedule::<u8>::read("plan.toml", &text(faults, &[step])).unwrap_err();
@@ -376,4 +380,61 @@ fn the_basic_world_keeps_its_released_traces() {
     let world = Cluster::new(counter::Counters);
     let traces: Vec<u8> = (0..50).flat_map(|seed| world.run(&world.draw(seed), RunMode::Plain).trace).collect();
     assert_eq!(&blake3::hash(&traces).to_hex()[..16], "83f47a722a6951f6");
+}
+
+/// A machine without clients, timers or disk, whose nodes never agree.
+#[derive(Clone)]
+struct Idle(usize);
+
+impl Machine for Idle {
+    type Message = ();
+    type Call = ();
+    type Answer = ();
+    type Disk = ();
+    type State = usize;
+
+    fn handle(&mut self, _: u64, _: Event<Idle>) -> Vec<Effect<Idle>> {
+        Vec::new()
+    }
+
+    fn state(&self) -> usize {
+        self.0
+    }
+}
+
+impl Check<Idle> for Idle {}
+
+impl System for Idle {
+    type Machine = Idle;
+
+    const PROGRAM: &'static str = "idle";
+
+    fn begin(&self, (node, _): (usize, usize), _: Option<()>, _: Option<&'static str>) -> Idle {
+        Idle(node * self.0)
+    }
+
+    fn draw(&self, _: KeyedRng) {}
+
+    fn check(&self) -> Box<dyn Check<Idle>> {
+        Box::new(Idle(0))
+    }
+}
+
+#[test]
+fn a_system_without_clients_gets_no_requests_and_its_plans_can_be_saved() {
+    assert_seeds_pass(&Simulation::new(Idle(0)), 0..10);
+    let world = Simulation::new(Idle(1));
+    for plan in (0..10).map(|seed| world.draw(seed)) {
+        assert_eq!(Plan::read("plan.toml", &plan.text()).as_ref(), Ok(&plan));
+        let run = world.inspect(&plan, None);
+        assert!(run.story.iter().any(|sentence| sentence.text.contains("no pending timer")), "{:#?}", run.story);
+    }
+}
+
+#[test]
+fn a_plan_keeps_requests_with_any_64_bit_number() {
+    let step = Scheduled::new(Span::of_ms(1), Some("n1"), Action::Call(counter::Ask::Add(u64::MAX)));
+    let mut plan = Simulation::new(counter::Counters).draw(u64::MAX);
+    plan.steps = vec![step];
+    assert_eq!(Plan::read("plan.toml", &plan.text()), Ok(plan));
 }

@@ -8,7 +8,7 @@ use clap::builder::RangedU64ValueParser;
 
 use super::Ended;
 use super::source::{HOLDS, Selection};
-use crate::explain::{Effort, Explained, explain};
+use crate::explain::{Effort, Explained, Point, explain};
 use crate::fleet::quietly;
 use crate::report::{out, words};
 use crate::world::{Plan as _, World};
@@ -55,6 +55,7 @@ impl Explain {
 
 /// Prints, for each moment, how many of the runs that were repeated from that moment still failed.
 fn shares(out: &mut impl Write, explained: &Explained) -> Result<()> {
+    writeln!(out, "Each row repeats the run, with different random choices from that time on.\n")?;
     writeln!(out, "     reseeded from  still fail")?;
     for point in &explained.points {
         let filled = (point.failed * WIDTH).div_ceil(point.of.max(1)) as usize;
@@ -68,6 +69,11 @@ fn shares(out: &mut impl Write, explained: &Explained) -> Result<()> {
 
 /// Prints the moment at which the failure became certain, and what the timeline shows around it.
 fn moment(out: &mut impl Write, explained: &Explained) -> Result<()> {
+    let is_frequent = |point: &Point| 10 * point.failed >= 8 * point.of;
+    if explained.open_ms.is_some() && explained.points.iter().all(is_frequent) {
+        let usually = "Nearly every run fails, regardless of random choices: the plan's steps cause the failure.";
+        return Ok(writeln!(out, "\n{usually}")?);
+    }
     let (certain_ms, open_ms) = match (explained.certain_ms, explained.open_ms) {
         (Some(certain_ms), Some(open_ms)) => (certain_ms, open_ms),
         (Some(_), None) => {

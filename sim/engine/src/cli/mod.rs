@@ -130,7 +130,10 @@ enum Verb {
 pub fn main(world: &impl World) -> ExitCode {
     let arguments = Arguments::parse();
     let Some(world) = world.with_bug(arguments.bug.as_deref()) else {
-        let problem = Misasked("unknown mutant; `bugs --list` lists the valid names".into());
+        let problem = Misasked(format!(
+            "unknown mutant {:?}; `bugs --list` lists the valid names",
+            arguments.bug.unwrap_or_default()
+        ));
         return exit(world.program(), Err(problem.into()));
     };
     let done = match arguments.verb {

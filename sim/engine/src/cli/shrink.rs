@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Args;
 
-use super::Ended;
 use super::source::{HOLDS, Selection};
+use super::{Ended, Misasked};
 use crate::fleet::quietly;
 use crate::report::{out, remark};
-use crate::shrink::{Bound, Shrunk, shrink};
+use crate::shrink::{Bound, Shrunk, replayable_text, shrink};
 use crate::span::Span;
 use crate::world::{Plan, RunMode, World};
 
@@ -50,13 +50,14 @@ impl Shrinking {
 /// Reads a time limit.
 pub(super) fn budget(text: &str) -> Result<Span, String> {
     Span::parse(text)
-        .ok_or_else(|| "expected a number followed by ms, s, m, h or d, such as 60s (at most 400d)".into())
+        .ok_or_else(|| "expected a whole number followed by ms, s, m, h or d, such as 60s (at most 400d)".into())
 }
 
 impl Shrink {
     /// Shrinks the plan in this world.
     pub fn run<W: World>(&self, world: &W) -> Result<Ended> {
         let plan = self.plan.read(world)?;
+        replayable_text(&plan).map_err(Misasked)?;
         let written = quietly(|| {
             let shrunk = shrink(world, &plan, self.shrinking.bound(world))?;
             let text = shrunk.plan.text();

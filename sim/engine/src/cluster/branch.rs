@@ -40,6 +40,7 @@ pub(super) fn branch<C: Clone>(
         plan.steps.push(mix.step(pick(&kinds, rng.at(2))?, at_ms, &plan.nodes, rng.at(3), call));
     }
     plan.steps.sort_by_key(|step| step.at);
-    plan.until = plan.until.max(Span::of_ms(from.at_ms + WINDOW_MS / 2));
+    let last_ms = plan.steps.last().map_or(0, |step| step.at.ms());
+    plan.until = plan.until.max(Span::of_ms(last_ms.max(from.at_ms) + WINDOW_MS / 2));
     Some(plan)
 }

@@ -14,7 +14,7 @@ use crate::history::Fields;
 pub trait Machine: Sized {
     /// The messages that nodes send to each other.
     type Message: Clone + Debug;
-    /// A request of a caller. Plans contain these requests.
+    /// A client request, which plans store as TOML. Use `()` if the system has no clients.
     type Call: Clone + Debug + PartialEq + Serialize + DeserializeOwned + 'static;
     /// The answer to a request.
     type Answer: Debug;
@@ -82,9 +82,9 @@ pub trait Machine: Sized {
 /// Something that happens to a machine.
 #[allow(missing_docs, reason = "each event's description documents its fields")]
 pub enum Event<M: Machine> {
-    /// The process began.
+    /// The process started.
     Begins,
-    /// The time has come that the machine asked for with [`Effect::Wake`].
+    /// A timer set with [`Effect::Wake`] expired.
     Tick,
     /// A message arrived from the node with this index. It may come twice, or after later ones.
     Message { from: usize, message: M::Message },
@@ -99,7 +99,8 @@ pub enum Event<M: Machine> {
 pub enum Effect<M: Machine> {
     /// Sends a message to the node with this index.
     Send { to: usize, message: M::Message },
-    /// Wakes the machine with [`Event::Tick`], at this time of its own clock.
+    /// Sets a timer for this time on the node's clock. The time is converted to a delay at once, so after a clock fault
+    /// [`Event::Tick`] can arrive while the clock shows an earlier time. Set the timer again in that case.
     Wake { at_ms: u64 },
     /// Writes to the disk. Unless [`Machine::apply_write`] is implemented, the value replaces the contents.
     Write(M::Disk),

@@ -1,6 +1,7 @@
 //! The simulated cluster as a [`World`], with its settings.
 
 use super::run::{Record, run};
+use super::system::has_requests;
 use super::{CallOf, FaultMix, Schedule, System, branch, story};
 use crate::history::Details;
 use crate::panics::quietly;
@@ -63,14 +64,14 @@ impl<S> Simulation<S> {
         Simulation { system, bug: None, rules: Rules::Full, mix, liveness, build }
     }
 
-    /// Changes the plans that seeds generate.
+    /// Configures the plans that seeds generate.
     #[must_use]
     pub fn with_faults(mut self, configure: impl FnOnce(&mut FaultMix)) -> Simulation<S> {
         configure(&mut self.mix);
         self
     }
 
-    /// Changes how the cluster must recover.
+    /// Configures the liveness checks.
     #[must_use]
     pub fn with_liveness(mut self, configure: impl FnOnce(&mut Liveness)) -> Simulation<S> {
         configure(&mut self.liveness);
@@ -81,6 +82,13 @@ impl<S> Simulation<S> {
     #[must_use]
     pub fn with_build(self, build: Build) -> Simulation<S> {
         Simulation { build, ..self }
+    }
+}
+
+impl<S: System> Simulation<S> {
+    /// The mix, without requests if the system has none.
+    fn mix(&self) -> FaultMix {
+        FaultMix { call: if has_requests::<S>() { self.mix.call } else { 0 }, ..self.mix.clone() }
     }
 }
 
@@ -116,7 +124,7 @@ impl<S: System> World for Simulation<S> {
     }
 
     fn draw(&self, seed: u64) -> Self::Plan {
-        self.mix.plan(seed, &|rng| self.system.draw(rng))
+        self.mix().plan(seed, &|rng| self.system.draw(rng))
     }
 
     fn run(&self, plan: &Self::Plan, how: RunMode) -> Verdict {
@@ -145,6 +153,6 @@ impl<S: System> World for Simulation<S> {
     }
 
     fn branch(&self, from: &Branch<'_, Self::Plan>) -> Option<Self::Plan> {
-        branch::branch(from, &self.mix, &|rng| self.system.draw(rng))
+        branch::branch(from, &self.mix(), &|rng| self.system.draw(rng))
     }
 }

@@ -140,11 +140,15 @@ impl Story<'_> {
         let is_failing = |event: &Handled| failure.node == Some(node) && event.at_ms == failure.at_ms;
         let last_change = handled.iter().rposition(|event| event.node == node && event.changes.is_some());
         let failing = handled.iter().rposition(|event| event.node == node && is_failing(event));
-        for start in [last_change, failing].into_iter().flatten() {
-            for index in std::iter::successors(Some(start), |index| handled[*index].cause).take(MAX_HOPS) {
-                self.event(index);
-                self.restart_before(index);
-            }
+        [last_change, failing].into_iter().flatten().for_each(|index| self.chain(index));
+    }
+
+    /// Adds an event with the events that caused it.
+    fn chain(&mut self, last: usize) {
+        let handled = &self.log.handled;
+        for index in std::iter::successors(Some(last), |index| handled[*index].cause).take(MAX_HOPS) {
+            self.event(index);
+            self.restart_before(index);
         }
     }
 
@@ -178,15 +182,15 @@ impl Story<'_> {
         self.entry(heal, &traffic);
         for node in if nodes.is_empty() { &[0] } else { nodes } {
             let change = self.log.handled.iter().rposition(|event| event.node == *node && event.changes.is_some());
-            change.into_iter().for_each(|index| self.event(index));
-            let since = match change {
-                Some(index) => format!("has not changed since {}", words::seconds(self.log.handled[index].at_ms)),
-                None => "has not changed its state after any event".into(),
-            };
+            change.into_iter().for_each(|index| self.chain(index));
+            let changed = self.log.details.states.iter().rfind(|change| change.node == *node);
+            let since = words::seconds(changed.map_or(0, |change| change.at.at_ms));
+            let timers = if self.log.timers[*node] == 0 { " It has no pending timer." } else { "" };
             let fields = self.log.fields[*node].iter();
             let fields: Vec<_> =
                 fields.map(|(name, value)| format!("{name} {}", shortened(value, MAX_TEXT))).collect();
-            let text = format!("{} {since}: {}.", history.node(*node), fields.join(", "));
+            let text =
+                format!("{} has not changed since {since}: {}.{timers}", history.node(*node), fields.join(", "));
             self.sentences.insert((end, *node), sentence(failure.at_ms, &text, Vec::new()));
         }
     }

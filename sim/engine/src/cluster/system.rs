@@ -1,5 +1,7 @@
 //! The description of a system under test: how its nodes start, and which requests clients send.
 
+use std::any::TypeId;
+
 use super::{Check, Machine};
 use crate::chance::KeyedRng;
 use crate::world::Bug;
@@ -14,11 +16,11 @@ pub trait System: Clone + Send + Sync {
     /// Bugs that can be planted, to see that the checks notice them.
     const BUGS: &'static [Bug] = &[];
 
-    /// Starts a node with the contents of its disk. `place` is the index of the node, and the number of all nodes. The
-    /// node leaves out the rule that the planted bug breaks.
+    /// Starts a node with the contents of its disk. `place` is the index of the node, and the number of all nodes. `bug`
+    /// is the mutant to enable.
     fn begin(&self, place: (usize, usize), disk: Option<DiskOf<Self>>, bug: Option<&'static str>) -> Self::Machine;
 
-    /// Draws a request of a caller.
+    /// Generates a client request.
     fn draw(&self, chance: KeyedRng) -> CallOf<Self>;
 
     /// The check for a run.
@@ -34,7 +36,7 @@ pub trait System: Clone + Send + Sync {
     /// Generates a request that the cluster must answer after all faults have ended. The default is any request. Return
     /// `None` if the system does not answer requests.
     fn probe(&self, rng: KeyedRng) -> Option<CallOf<Self>> {
-        Some(self.draw(rng))
+        has_requests::<Self>().then(|| self.draw(rng))
     }
 
     /// Whether the response to a probe shows that the cluster works. Return false for errors such as "no leader".
@@ -42,6 +44,11 @@ pub trait System: Clone + Send + Sync {
         let _ = answer;
         true
     }
+}
+
+/// A system whose `Call` is `()` has no clients.
+pub(super) fn has_requests<S: System>() -> bool {
+    TypeId::of::<CallOf<S>>() != TypeId::of::<()>()
 }
 
 /// The contents of a disk in this system.

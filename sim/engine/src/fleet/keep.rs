@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use super::scenario::plan_of;
 use super::work::Order;
 use crate::failure::Failure;
-use crate::shrink::{Limit, shrink};
-use crate::world::{Plan, World};
+use crate::shrink::{Limit, replayable_text, shrink};
+use crate::world::World;
 
 /// A plan that was kept.
 pub struct Kept {
@@ -30,6 +30,6 @@ pub(super) fn keep<W: World>(
     let plan = plan_of(&order.world, order.scenario.as_ref(), seed);
     let least = is_reproducible.then(|| shrink(&order.world, &plan, order.shrink)).flatten();
     let (plan, limit) = least.map_or((plan, None), |least| (least.plan, least.limit));
-    fs::write(&file, plan.text()).map_err(|error| format!("{}: {error}", file.display()))?;
+    fs::write(&file, replayable_text(&plan)?).map_err(|error| format!("{}: {error}", file.display()))?;
     Ok(Kept { file, limit })
 }

@@ -26,6 +26,8 @@ pub(in crate::cluster) struct Log {
     pub steps: BTreeMap<usize, Place>,
     /// The latest fields of each node. They are kept while the node is down.
     pub fields: Vec<Fields>,
+    /// The number of timers that each node has set and not yet handled.
+    pub timers: Vec<u64>,
     /// The present event, as in "after receiving Vote from n2", and that sender.
     occasion: (String, Option<usize>),
 }
@@ -64,8 +66,8 @@ pub(in crate::cluster) struct Outage {
 impl Log {
     pub(super) fn new(nodes: Vec<String>) -> Log {
         let (details, handled, current, outages, steps, occasion) = Default::default();
-        let fields = vec![Fields::new(); nodes.len()];
-        Log { scribe: Scribe::new(nodes), details, handled, current, outages, steps, fields, occasion }
+        let (fields, timers) = (vec![Fields::new(); nodes.len()], vec![0; nodes.len()]);
+        Log { scribe: Scribe::new(nodes), details, handled, current, outages, steps, fields, timers, occasion }
     }
 
     pub(super) fn started<M: Machine>(&mut self, node: usize, machine: &M, is_replaced: bool) {
@@ -80,6 +82,7 @@ impl Log {
 
     pub(super) fn crashed(&mut self, node: usize, step: usize) {
         self.scribe.holds(node, None);
+        self.timers[node] = 0;
         self.details.set_state(node, self.scribe.moment(), Fields::new());
         // The writes that have just failed, if the process exits because of them.
         let is_failed_write = |(_, entry): &(Place, &Entry)| {
@@ -104,6 +107,7 @@ impl Log {
 
     /// Records that a machine is about to handle an event; `None` is a failed write.
     pub(super) fn handling<M: Machine>(&mut self, node: usize, event: Option<&Event<M>>, origin: Origin) {
+        self.timers[node] -= u64::from(matches!(event, Some(Event::Tick)));
         let history = &self.scribe.history;
         let mut sender = None;
         let (event, occasion) = match event {

@@ -135,6 +135,7 @@ impl<S: System> Run<'_, S> {
         match effect {
             Effect::Send { to, message } => self.send((node, to), message),
             Effect::Wake { at_ms } => {
+                self.log.iter_mut().for_each(|log| log.timers[node] += 1);
                 let incarnation = self.nodes[node].incarnation;
                 self.agenda.insert(self.timer_ms(node, at_ms), Due::Timer { node, incarnation });
             }

@@ -3,7 +3,7 @@
 use super::{PROBE, Run};
 use crate::cluster::simulation::Rules;
 use crate::cluster::{Machine, System};
-use crate::history::Kind;
+use crate::history::{Kind, Weight};
 
 /// The time between two checks whether the nodes agree.
 const POLL_MS: u64 = 50;
@@ -17,13 +17,15 @@ impl<S: System> Run<'_, S> {
     /// Requires the cluster to recover. Returns the time that the nodes took to converge, if they did.
     pub(super) fn recover(&mut self) -> Option<u64> {
         if self.world.rules == Rules::Basic {
-            return self.await_final_state(0);
+            return self.await_final_state(0, None);
         }
         let (liveness, healed_ms) = (self.world.liveness, self.at_ms);
         let idle_ms = if liveness.converges_when_idle { Some(self.await_agreement()? - healed_ms) } else { None };
+        if let Some(after_ms) = idle_ms {
+            self.note(None, || Kind::Converged { after_ms });
+        }
         self.await_responses()?;
-        let final_ms = self.await_final_state(liveness.stable_for.ms())?;
-        Some(idle_ms.unwrap_or(final_ms))
+        self.await_final_state(liveness.stable_for.ms(), idle_ms)
     }
 
     /// The state of all nodes, if they are up and agree.
@@ -42,7 +44,7 @@ impl<S: System> Run<'_, S> {
                 return Some(self.at_ms);
             }
         }
-        self.fail_agreement("have not converged", "the last fault");
+        self.fail_agreement("have not converged", "the heal");
         None
     }
 
@@ -86,9 +88,9 @@ impl<S: System> Run<'_, S> {
         true
     }
 
-    /// Runs until the nodes have agreed for this long on a state that passes the final check. Returns the time from
-    /// the heal to the start of that agreement.
-    fn await_final_state(&mut self, stable_ms: u64) -> Option<u64> {
+    /// Runs until the nodes have agreed for this long on a state that passes the final check. Returns `converged_ms`,
+    /// or else the time from the heal to the start of that agreement.
+    fn await_final_state(&mut self, stable_ms: u64, converged_ms: Option<u64>) -> Option<u64> {
         let mut deadline_ms = self.at_ms + self.world.liveness.deadline.ms() + stable_ms;
         let (mut since_ms, mut has_agreed) = (None, false);
         // The last state that failed the check, the reason, and the result of this function at that time.
@@ -105,8 +107,12 @@ impl<S: System> Run<'_, S> {
             if !is_stable || rejected.as_ref().is_some_and(|(known, ..)| *known == state) {
                 continue;
             }
-            let after_ms = if stable_ms == 0 { self.at_ms } else { since_ms } - self.plan.heal_ms();
-            self.note(None, || Kind::Converged { after_ms });
+            let agreed_ms = if stable_ms == 0 { self.at_ms } else { since_ms };
+            let after_ms = converged_ms.unwrap_or(agreed_ms - self.plan.heal_ms());
+            self.note(None, || match converged_ms {
+                Some(_) => Kind::Noted { what: "the nodes agree on the final state".into(), weight: Weight::News },
+                None => Kind::Converged { after_ms },
+            });
             if rejected.is_none() {
                 self.report_unanswered()?;
                 deadline_ms = self.at_ms + GRACE_MS;
@@ -120,8 +126,8 @@ impl<S: System> Run<'_, S> {
             self.fail("end", None, what);
             return Some(after_ms);
         }
-        let since = if self.has_successful_probe { "the last request" } else { "the last fault" };
-        self.fail_agreement(if has_agreed { "have no lasting agreement" } else { "have not converged" }, since);
+        let since = if self.has_successful_probe { "the probes" } else { "the heal" };
+        self.fail_agreement(if has_agreed { "still converge and diverge" } else { "have not converged" }, since);
         None
     }
 

@@ -130,7 +130,7 @@ impl<C: fmt::Debug> fmt::Display for Action<C> {
                 write!(f, "drop messages from {} to {} for {lasts}", from.join(" "), to.join(" "))
             }
             Action::Clock(by) => write!(f, "set the clock offset to {by}"),
-            Action::Drift(ppm) => write!(f, "let the clock drift by {ppm:+} ppm"),
+            Action::Drift(ppm) => write!(f, "set the clock drift to {ppm:+} ppm"),
             Action::FreezeClock(lasts) => write!(f, "freeze the clock for {lasts}"),
             Action::SlowDisk { by, lasts } => write!(f, "delay writes by up to {by} for {lasts}"),
             Action::FailWrites(lasts) => write!(f, "fail writes for {lasts}"),

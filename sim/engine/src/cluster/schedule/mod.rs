@@ -28,7 +28,7 @@ pub struct Schedule<C> {
     pub seed: u64,
     /// The names of the nodes.
     pub nodes: Vec<String>,
-    /// The time at which all faults end. If a step is later, they end after that step.
+    /// The time at which all faults end. No step may be later.
     pub until: Span,
     /// The speed and the fault rates of network and disks.
     #[serde(default, rename = "faults", alias = "weather")]
@@ -48,14 +48,18 @@ pub struct Conditions {
     /// The maximum latency of a write.
     pub commit: Span,
     /// The rate of messages that are lost.
+    #[serde(deserialize_with = "validate::rate")]
     pub lost: u64,
     /// The rate of messages that are duplicated.
+    #[serde(deserialize_with = "validate::rate")]
     pub twice: u64,
     /// The rate of messages that are delayed by up to `slow_by`.
+    #[serde(deserialize_with = "validate::rate")]
     pub slow: u64,
     /// The maximum additional delay of a slow message.
     pub slow_by: Span,
     /// The rate of crashes that tear the first lost write; see [`Machine::tear_write`](super::Machine::tear_write).
+    #[serde(deserialize_with = "validate::rate")]
     pub torn: u64,
 }
 

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use serde::de::Error as _;
+use serde::{Deserialize as _, Deserializer};
+
 use super::{Action, Schedule, Scheduled};
 
 /// The maximum number of nodes in a plan.
@@ -20,13 +23,6 @@ impl<C> Schedule<C> {
         if let Some(name) = repeated(self.nodes.iter()) {
             return Err(format!("`nodes` lists {name:?} twice; give each node its own name"));
         }
-        let rates = self.conditions;
-        for (key, rate) in [("lost", rates.lost), ("twice", rates.twice), ("slow", rates.slow), ("torn", rates.torn)]
-        {
-            if rate > 1000 {
-                return Err(format!("`faults.{key}` is {rate}; it is a rate in thousandths, from 0 to 1000"));
-            }
-        }
         for (index, step) in self.steps.iter().enumerate() {
             self.validate_step(step).map_err(|problem| format!("step {} (at {}): {problem}", index + 1, step.at))?;
         }
@@ -34,6 +30,9 @@ impl<C> Schedule<C> {
     }
 
     fn validate_step(&self, step: &Scheduled<C>) -> Result<(), String> {
+        if step.at > self.until {
+            return Err(format!("all faults end earlier, at until = \"{}\"; increase `until`", self.until));
+        }
         let groups = step.action.groups();
         let grouped = || groups.iter().copied().flatten();
         if let Some(name) = step.on.iter().chain(grouped()).find(|name| self.index_of(name).is_none()) {
@@ -44,7 +43,7 @@ impl<C> Schedule<C> {
         }
         match (&step.on, step.action.is_between_nodes()) {
             (None, false) => Err(format!("the step requires a node, such as on = {:?}", self.nodes[0])),
-            (Some(_), true) => Err("a partition names its own nodes; remove `on`".into()),
+            (Some(_), true) => Err("`on` does not apply to a partition; remove it".into()),
             (None, true) if groups.len() < 2 || groups.iter().any(|group| group.is_empty()) => {
                 Err("a partition requires at least two sides, each with at least one node".into())
             }
@@ -61,4 +60,10 @@ impl<C> Schedule<C> {
 fn repeated<'a>(mut names: impl Iterator<Item = &'a String>) -> Option<&'a String> {
     let mut seen = BTreeSet::new();
     names.find(|name| !seen.insert(*name))
+}
+
+/// Reads a rate in thousandths.
+pub(super) fn rate<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    let rate = u64::deserialize(deserializer).ok().filter(|rate| *rate <= 1000);
+    rate.ok_or_else(|| D::Error::custom("expected a rate in thousandths, from 0 to 1000; write 100 for 10%"))
 }
