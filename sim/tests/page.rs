@@ -12,12 +12,22 @@ const WIDTHS: [u32; 2] = [1400, 390];
 
 /// A script that runs at the end of the page's own script, and leaves its verdict in the page's title.
 const LOOK: &str = r#"
-const lanes = $("lanes").getBoundingClientRect().left;
-const wrong = L.visible.filter((at) => {
-  const text = rows[at].lastChild, box = text.getBoundingClientRect();
-  return text.textContent !== E[at].x || box.right > lanes || text.scrollWidth > Math.ceil(box.width);
-});
-document.title = wrong.length ? `wrong: ${wrong.map((at) => E[at].x).join("; ")}` : `${L.visible.length} texts are fine`;
+const wrong = new Set(), seen = new Set();
+for (let y = 0; y < layout.height; y += $("run").clientHeight) {
+  $("run").scrollTop = y;
+  renderIfScrolledAway();
+  const lanes = $("lanes").getBoundingClientRect().left;
+  let bottom = -Infinity;
+  for (const row of $("rows").children) {
+    const text = row.lastChild, box = text.getBoundingClientRect();
+    const isWhole = text.textContent === view.run.describe(view.run.events[row.dataset.event]) && text.scrollWidth <= Math.ceil(box.width);
+    if (!isWhole || box.right > lanes || box.top < bottom) wrong.add(text.textContent);
+    seen.add(row.dataset.event);
+    bottom = box.bottom;
+  }
+}
+const missing = layout.stops.filter((at) => view.run.rowKind(view.run.events[at])).length - seen.size;
+document.title = wrong.size || missing ? `${missing} missing, wrong: ${[...wrong].join("; ")}` : `${seen.size} texts are fine`;
 "#;
 
 /// The title of a page once its script has run; nothing if there is no browser.

@@ -5,9 +5,11 @@
 //! [`cluster`]. The engine holds no rule of what it tests.
 
 pub mod agenda;
+mod branch;
 mod chance;
 pub mod cli;
 pub mod cluster;
+pub mod debugger;
 pub mod explain;
 mod failure;
 pub mod fleet;

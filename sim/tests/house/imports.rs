@@ -85,10 +85,11 @@ const TESTBED: Layers = &[
 
 const ENGINE_LAYERS: Layers = &[
     &["cli", "cluster"],
-    &["explain", "fleet", "hunt"],
-    &["shrink"],
+    &["debugger", "explain", "fleet", "hunt"],
+    &["branch", "shrink"],
     &["world"],
-    &["failure", "report"],
+    &["report"],
+    &["failure"],
     &["agenda", "chance", "history", "panics", "span", "text"],
 ];
 

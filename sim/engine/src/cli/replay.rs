@@ -8,13 +8,12 @@ use clap::Args;
 
 use super::Ended;
 use super::source::Selection;
+use crate::debugger;
 use crate::fleet::{Outcome, quietly, run_one, run_plan};
 use crate::history::History;
-use crate::report::html::{self, Page};
 use crate::report::out;
-use crate::report::story::Sentence;
 use crate::report::timeline::{Detail, timeline};
-use crate::world::{Counts, Inspection, Plan, RunMode, Verdict, World};
+use crate::world::{Counts, Plan, RunMode, Verdict, World};
 
 /// The plan to run again, and how to report the run.
 #[derive(Args)]
@@ -24,7 +23,7 @@ pub struct Replay {
     /// Omits the timeline, and prints only the events that led to the failure.
     #[arg(long)]
     story: bool,
-    /// Also writes an interactive HTML report to this file.
+    /// Also writes an HTML debugger to this file. For a failing run, it includes the nearest passing branch.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     /// Prints only the result, as one line of JSON: whether the run passed, its trace hash, and the failed check.
@@ -52,11 +51,13 @@ impl Replay {
             return self.print_outcome(world);
         }
         let plan = self.which.plan.read(world)?;
-        let Inspection { verdict, story: told, .. } = world.inspect(&plan, None);
+        let run = world.inspect(&plan, None);
+        let (verdict, told) = (&run.verdict, &run.story);
         let history = verdict.history.as_deref().context("the run did not record a history")?;
         let line = self.which.plan.line(world);
         if let Some(file) = &self.html {
-            std::fs::write(file, drawn(&plan, &line, history, &told)).with_context(|| file.display().to_string())?;
+            let page = debugger::page(world, &plan, &run, &line);
+            std::fs::write(file, page).with_context(|| file.display().to_string())?;
         }
         let mut out = out();
         if let Some(failure) = verdict.failure.clone() {
@@ -72,7 +73,7 @@ impl Replay {
         if !self.story {
             write!(out, "\n{}", timeline(history, self.which.detail()))?;
         }
-        conclude(&mut out, &plan, &verdict, history)
+        conclude(&mut out, &plan, verdict, history)
     }
 
     /// Runs the plan exactly as `fuzz` does, where a panic is a failure too, and prints the outcome as JSON.
@@ -104,14 +105,6 @@ fn conclude(out: &mut impl Write, plan: &impl Plan, verdict: &Verdict, history: 
         None => writeln!(out, "PASS")?,
     }
     Ok(Ended::Well)
-}
-
-/// Renders the run as an HTML page. The first sentence of the plan's story is the title.
-fn drawn(plan: &impl Plan, line: &str, history: &History, told: &[Sentence]) -> String {
-    let words: Vec<&str> = plan.story().split_whitespace().collect();
-    let text = words.join(" ");
-    let (title, about) = text.split_at(text.find(". ").map_or(text.len(), |end| end + 1));
-    html::page(&Page { title, about: about.trim(), replay: line, weather: &plan.weather(), history, story: told })
 }
 
 impl Timeline {

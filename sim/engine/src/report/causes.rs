@@ -175,8 +175,8 @@ impl<'a> Tracer<'a> {
     fn silence(&self, place: Place, with: usize, causes: &mut Causes) {
         let Some(node) = self.history.entries[place].node else { return };
         let is_between = |message: &Message| [(node, with), (with, node)].contains(&(message.from, message.to));
-        let messages = self.history.messages.iter().enumerate();
-        let mut lost = messages.filter(|(_, message)| message.sent_after <= place && is_between(message));
+        let sent = self.history.messages.partition_point(|message| message.sent_after <= place);
+        let mut lost = self.history.messages[..sent].iter().enumerate().filter(|(_, message)| is_between(message));
         let Some((lost, message)) = lost.rfind(|(_, message)| matches!(message.fate, Fate::Lost(_))) else { return };
         causes.messages.insert(lost);
         let link = (message.from, message.to);

@@ -1,19 +1,29 @@
-//! Renders a run as one self-contained HTML page. One side has text. The other has a lane for each node, with messages
-//! as arrows, partitions as walls and states as colours. The page draws only what the history says.
+//! Renders a run as one self-contained HTML page: its events as text, a lane for each node, and a debugger that steps
+//! through the events. The page shows only what was recorded, and makes no network requests.
 
+mod data;
+mod events;
+
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::causes::{Causes, Tracer};
+use self::data::{RunData, Texts};
 use super::story::Sentence;
-use super::{skipped, timeline, words};
-use crate::history::{Cargo, Entry, Fate, History, Kind, Loss, Message, Place};
-
-/// The most entries and messages that a page shows. Of a longer run it shows the end.
-const MOST: usize = 20_000;
+use crate::failure::Failure;
+use crate::history::{Details, Entry, History, Kind};
 
 const FRAME: &str = include_str!("html/page.html");
-const LOOKS: &str = include_str!("html/page.css");
-const SCRIPT: &str = include_str!("html/page.js");
+const STYLE: &str = include_str!("html/page.css");
+/// The scripts share one scope. The last one starts the page.
+const SCRIPT: &str = concat!(
+    include_str!("html/model.js"),
+    include_str!("html/timeline.js"),
+    include_str!("html/lanes.js"),
+    include_str!("html/inspector.js"),
+    include_str!("html/compare.js"),
+    include_str!("html/legend.js"),
+    include_str!("html/page.js"),
+);
 
 /// The content of a page.
 pub struct Page<'a> {
@@ -31,153 +41,77 @@ pub struct Page<'a> {
     pub story: &'a [Sentence],
 }
 
-/// The part of a history that a page shows: everything from these indices on.
-#[derive(Clone, Copy)]
-struct Shown {
-    entries: Place,
-    messages: Place,
+/// The result of the search for a passing branch.
+pub(crate) struct Comparison<'a> {
+    /// How the branch differs from the failing run, or that there is none.
+    pub summary: String,
+    /// The text of the step that the branch lacks; may be empty.
+    pub deleted: &'a str,
+    pub passing: Option<(&'a History, &'a Details)>,
 }
 
-/// The page as HTML.
+/// The JSON document that `model.js` reads.
+#[derive(Serialize)]
+struct Data<'a> {
+    title: &'a str,
+    about: &'a str,
+    replay: &'a str,
+    weather: &'a [String],
+    nodes: &'a [String],
+    since: Option<u64>,
+    failure: Option<Value>,
+    comparison: Option<Value>,
+    /// The run, followed by its passing branch if there is one.
+    runs: Vec<RunData<'a>>,
+    texts: Vec<String>,
+}
+
+/// The page of a history as HTML. For a simulated run, [`debugger::page`](crate::debugger::page) adds node states, disk
+/// writes and the nearest passing branch.
 pub fn page(page: &Page<'_>) -> String {
-    let data = data(page).to_string().replace("</", "<\\/");
-    FRAME
-        .replace("{{title}}", &escape(page.title))
-        .replace("{{looks}}", LOOKS)
-        .replace("{{script}}", SCRIPT)
-        .replace("{{data}}", &data)
+    let failure = match page.history.failure() {
+        Some(Entry { at_ms, node, kind: Kind::Failed { check, what }, .. }) => {
+            Some(Failure { check, at_ms: *at_ms, node: *node, what: what.clone() })
+        }
+        _ => None,
+    };
+    render(page, &Details::default(), failure.as_ref(), None)
+}
+
+/// `failure` is passed separately because a history that reached its size limit lacks the failure's entry.
+pub(crate) fn render(
+    page: &Page<'_>,
+    details: &Details,
+    failure: Option<&Failure>,
+    comparison: Option<&Comparison<'_>>,
+) -> String {
+    let Page { title, about, replay, weather, history, story } = *page;
+    let mut texts = Texts::default();
+    let mut runs = vec![RunData::new(history, details, story, &mut texts)];
+    let passing = comparison.and_then(|comparison| comparison.passing);
+    runs.extend(passing.map(|(history, details)| RunData::new(history, details, &[], &mut texts)));
+    let failure = failure.map(|Failure { check, at_ms, node, what }| {
+        json!({ "check": check, "what": what, "t": at_ms, "node": node.map(|node| history.node(node)) })
+    });
+    let comparison = comparison.map(|found| json!({ "summary": found.summary, "deleted": found.deleted }));
+    let (nodes, since, texts) = (&history.nodes[..], history.since_ms, texts.into_list());
+    let data = Data { title, about, replay, weather, nodes, since, failure, comparison, runs, texts };
+    // Inside a script element, both `</script` and `<!--` change how the rest of the file is parsed.
+    let data = serde_json::to_string(&data).expect("all keys are strings").replace('<', "\\u003c");
+    fill(FRAME, &[("{{title}}", &escape(title)), ("{{style}}", STYLE), ("{{data}}", &data), ("{{script}}", SCRIPT)])
+}
+
+/// Replaces placeholders, which are listed in the order of the frame. Inserted text is never searched.
+fn fill(frame: &str, values: &[(&str, &str)]) -> String {
+    let (mut filled, mut rest) = (String::new(), frame);
+    for (placeholder, value) in values {
+        let (before, after) = rest.split_once(placeholder).expect("the frame has every placeholder");
+        filled.extend([before, value]);
+        rest = after;
+    }
+    filled + rest
 }
 
 fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
-}
-
-fn data(page: &Page<'_>) -> Value {
-    let history = page.history;
-    let shown = Shown::of(history);
-    let hidden = history.told_by_others();
-    let tracer = Tracer::new(history);
-    let entries = history.entries.iter().enumerate().skip(shown.entries).map(|(place, one)| {
-        let mut value = entry(history, one);
-        let causes = match one.kind {
-            Kind::Failed { .. } => told(page.story),
-            _ => tracer.causes(place),
-        };
-        shown.put(&causes, &mut value);
-        if hidden.contains(&place) {
-            value["hid"] = json!(1);
-        }
-        value
-    });
-    let entries: Vec<Value> = entries.collect();
-    let messages: Vec<Value> = history.messages[shown.messages..].iter().map(|one| message(one, shown)).collect();
-    let story = page.story.iter().map(|sentence| {
-        let mut value = json!({ "x": sentence.text });
-        shown.put(&told(std::slice::from_ref(sentence)), &mut value);
-        value
-    });
-    json!({
-        "title": page.title,
-        "about": page.about,
-        "replay": page.replay,
-        "weather": page.weather,
-        "nodes": history.nodes,
-        "end": history.end_ms(),
-        "since": history.since_ms,
-        "begin": timeline::beginning(history).saturating_sub(shown.entries),
-        "entries": entries,
-        "messages": messages,
-        "story": story.collect::<Vec<Value>>(),
-        "failure": failure(history),
-        "skipped": skipped::folded(history),
-        "omitted": history.left_out + shown.entries + shown.messages,
-    })
-}
-
-impl Shown {
-    /// The end of the history, with entries and messages in the same proportion as in the whole history.
-    fn of(history: &History) -> Shown {
-        let total = history.entries.len() + history.messages.len();
-        let skipped = |count: usize| count - (count * MOST.min(total)).checked_div(total).unwrap_or(0);
-        Shown { entries: skipped(history.entries.len()), messages: skipped(history.messages.len()) }
-    }
-
-    /// Writes causes into a JSON value, by their indices on the page.
-    fn put(self, causes: &Causes, value: &mut Value) {
-        let near = |places: &mut dyn Iterator<Item = &Place>, first: Place| -> Vec<Place> {
-            places.filter_map(|place| place.checked_sub(first)).collect()
-        };
-        value["e"] = json!(near(&mut causes.entries.iter(), self.entries));
-        value["m"] = json!(near(&mut causes.messages.iter(), self.messages));
-    }
-}
-
-/// All entries and messages that the sentences of the story refer to.
-fn told(story: &[Sentence]) -> Causes {
-    let entries = story.iter().flat_map(|sentence| &sentence.entries);
-    let messages = story.iter().flat_map(|sentence| &sentence.messages);
-    Causes { entries: entries.copied().collect(), messages: messages.copied().collect() }
-}
-
-fn failure(history: &History) -> Value {
-    let Some(Entry { at_ms, node, kind: Kind::Failed { check, what }, .. }) = history.failure() else {
-        return Value::Null;
-    };
-    json!({ "check": check, "what": what, "t": at_ms, "node": node.map(|node| history.node(node)) })
-}
-
-fn entry(history: &History, entry: &Entry) -> Value {
-    let mut value = json!({
-        "t": entry.at_ms,
-        "k": timeline::family(&entry.kind),
-        "x": words::entry(history, entry),
-        "s": entry.states.iter().map(|state| state.map_or(-1, |state| state as i64)).collect::<Vec<_>>(),
-    });
-    if let Some(node) = entry.node {
-        value["n"] = json!(node);
-    }
-    match &entry.kind {
-        Kind::Cut { cut, links } => {
-            value["cut"] = json!(cut);
-            value["links"] = json!(links);
-        }
-        Kind::Mended { cut } => value["cut"] = json!(cut),
-        Kind::Clock { offset_ms, .. } => value["offset"] = json!(offset_ms),
-        _ => {}
-    }
-    value
-}
-
-fn message(message: &Message, shown: Shown) -> Value {
-    let fate = match message.fate {
-        Fate::Lost(Loss::Weather) => "lost",
-        Fate::Lost(Loss::Cut) => "cut",
-        Fate::Lost(Loss::Down) => "nobody",
-        Fate::Refused { .. } => "refused",
-        Fate::UnderWay => "underway",
-        Fate::Arrived { .. } => "arrived",
-    };
-    let carried = match message.carried.cargo {
-        Cargo::Changes => "delta",
-        Cargo::Keys => "key",
-        Cargo::Question => "ask",
-        Cargo::Beat => "beat",
-    };
-    let mut value = json!({
-        "f": message.from,
-        "t": message.to,
-        "s": message.sent_ms,
-        "p": message.sent_after.saturating_sub(shown.entries),
-        "l": fate,
-        "c": carried,
-        "x": format!("{}{}", message.carried.what, words::fate(message)),
-    });
-    if let (Some(at_ms), Some(after)) = (message.fate.arrived_ms(), message.fate.arrived_after()) {
-        value["a"] = json!(at_ms);
-        value["q"] = json!(after.saturating_sub(shown.entries));
-    }
-    if message.again {
-        value["again"] = json!(1);
-    }
-    value
 }

@@ -1,0 +1,48 @@
+//! Writes a simulated run as an HTML debugger: one self-contained page that steps through the run's events, and
+//! compares a failing run with its nearest passing branch.
+
+use crate::branch::{Branch, Difference, Search, nearest_passing};
+use crate::history::History;
+use crate::report::html::{self, Comparison, Page};
+use crate::report::words;
+use crate::world::{Inspection, Plan, World};
+
+/// Renders `run`, the result of [`World::inspect`] for this plan, as HTML. `replay` is the command that reproduces it.
+///
+/// If the run failed, this searches for its nearest passing branch, within a quarter of the runs and of the time that
+/// [`World::bound`] allows.
+pub fn page<W: World>(world: &W, plan: &W::Plan, run: &Inspection, replay: &str) -> String {
+    let description = plan.story().split_whitespace().collect::<Vec<_>>().join(" ");
+    let (title, about) = description.split_at(description.find(". ").map_or(description.len(), |end| end + 1));
+    let empty = History { nodes: plan.nodes().to_vec(), ..History::default() };
+    let history = run.verdict.history.as_deref().unwrap_or(&empty);
+    let failure = run.verdict.failure.clone().map(|failure| failure.in_names(history));
+    let search = failure.as_ref().map(|failure| nearest_passing(world, plan, failure));
+    let page = Page { title, about: about.trim(), replay, weather: &plan.weather(), history, story: &run.story };
+    html::render(&page, &run.details, failure.as_ref(), search.as_ref().map(comparison).as_ref())
+}
+
+fn comparison(search: &Search) -> Comparison<'_> {
+    let Some(Branch { difference, run }) = &search.branch else {
+        let runs = format!("{} {}", search.runs, if search.runs == 1 { "run" } else { "runs" });
+        let summary = match search.is_incomplete {
+            true => format!("No passing branch was found: the search reached its limit after {runs}."),
+            false => {
+                format!("No passing branch was found in {runs} with other random choices or with one step deleted.")
+            }
+        };
+        return Comparison { summary, deleted: "", passing: None };
+    };
+    let (mut summary, deleted) = match difference {
+        Difference::Reseeded(reseed) => {
+            let from = words::seconds(reseed.at_ms);
+            (format!("The same plan passes with other random choices from {from} on."), "")
+        }
+        Difference::Deleted(lines) => ("The plan passes without this step:".to_owned(), lines.as_str()),
+    };
+    if search.is_incomplete {
+        summary += " The search reached its limit, so a later branch may exist.";
+    }
+    let passing = run.verdict.history.as_deref().map(|history| (history, &run.details));
+    Comparison { summary, deleted, passing }
+}

@@ -1,0 +1,174 @@
+//! Converts a run to the JSON that `model.js` reads. A large run has hundreds of thousands of events, so long lists use
+//! arrays instead of objects, and refer to texts by index.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::events::{Sequence, sequence};
+use crate::history::{Cargo, Details, DiskWrite, Fate, History, Kind, Loss, Message, Place, WriteOutcome};
+use crate::report::causes::{Causes, Tracer};
+use crate::report::story::Sentence;
+use crate::report::{skipped, timeline, words};
+
+/// Causes are traced for this many entries at the end of a history, because the cost grows faster than its length.
+const MAX_TRACED_ENTRIES: usize = 20_000;
+
+/// An index into the list of [`Texts`].
+type Text = usize;
+
+/// The distinct texts of a page. Both runs share them, so equal texts have equal indices.
+#[derive(Default)]
+pub(super) struct Texts(BTreeMap<String, Text>);
+
+impl Texts {
+    fn index(&mut self, text: &str) -> Text {
+        self.0.get(text).copied().unwrap_or_else(|| {
+            self.0.insert(text.to_owned(), self.0.len());
+            self.0.len() - 1
+        })
+    }
+
+    pub(super) fn into_list(self) -> Vec<String> {
+        let mut list = vec![String::new(); self.0.len()];
+        self.0.into_iter().for_each(|(text, index)| list[index] = text);
+        list
+    }
+}
+
+#[derive(Serialize)]
+pub(super) struct RunData<'a> {
+    /// Time, type, index and count.
+    events: Vec<(u64, u8, Place, usize)>,
+    entries: Vec<EntryData<'a>>,
+    messages: Vec<MessageData>,
+    /// Node, description and outcome.
+    writes: Vec<(usize, Text, &'static str)>,
+    /// Event, node, and each changed field with its new value.
+    changes: Vec<(Place, usize, Vec<(Text, Option<Text>)>)>,
+    story: Vec<Value>,
+    /// The number of entries that belong to the cluster's startup.
+    startup: usize,
+    skipped: Option<String>,
+    omitted: usize,
+}
+
+/// Sender, receiver, purpose, fate, content, fate in words, and 1 for a duplicate.
+type MessageData = (usize, usize, &'static str, &'static str, Text, Text, u8);
+
+#[derive(Serialize)]
+struct EntryData<'a> {
+    kind: &'static str,
+    text: Text,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<usize>,
+    /// The nodes whose state number differs from that in the previous entry.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    states: Vec<(usize, Option<usize>)>,
+    /// Entries and messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    causes: Option<(Vec<Place>, Vec<Place>)>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    redundant: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cut: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    links: Option<&'a [(usize, usize)]>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    offset: Option<i64>,
+}
+
+impl<'a> RunData<'a> {
+    pub(super) fn new(history: &'a History, details: &Details, story: &[Sentence], texts: &mut Texts) -> Self {
+        let Sequence { events, changes } = sequence(history, details);
+        let changes = changes.into_iter().map(|(event, change)| {
+            let change = &details.states[change];
+            let fields = change.changed.iter();
+            let fields = fields.map(|(name, value)| (texts.index(name), value.as_ref().map(|new| texts.index(new))));
+            (event, change.node, fields.collect())
+        });
+        let sentence = |one: &Sentence| json!({ "text": one.text, "entries": one.entries, "messages": one.messages });
+        RunData {
+            changes: changes.collect(),
+            events: events.iter().map(|event| (event.at_ms, event.kind as u8, event.index, event.count)).collect(),
+            entries: entries(history, story, texts),
+            messages: history.messages.iter().map(|one| message(one, texts)).collect(),
+            writes: details.writes.iter().map(|one| (one.node, texts.index(&one.what), outcome(one))).collect(),
+            story: story.iter().map(sentence).collect(),
+            startup: timeline::beginning(history),
+            skipped: skipped::folded(history),
+            omitted: history.left_out,
+        }
+    }
+}
+
+fn entries<'a>(history: &'a History, story: &[Sentence], texts: &mut Texts) -> Vec<EntryData<'a>> {
+    let (redundant, tracer) = (history.told_by_others(), Tracer::new(history));
+    let mut previous: &[Option<usize>] = &[];
+    let entries = history.entries.iter().enumerate().map(|(place, entry)| {
+        let before = std::mem::replace(&mut previous, &entry.states);
+        let states = entry.states.iter().copied().enumerate();
+        let causes = match entry.kind {
+            Kind::Failed { .. } => causes_in(story),
+            _ if place + MAX_TRACED_ENTRIES < history.entries.len() => Causes::default(),
+            _ => tracer.causes(place),
+        };
+        let (cut, links, offset) = match &entry.kind {
+            Kind::Cut { cut, links } => (Some(*cut), Some(&links[..]), None),
+            Kind::Mended { cut } => (*cut, None, None),
+            Kind::Clock { offset_ms, .. } => (None, None, Some(*offset_ms)),
+            _ => (None, None, None),
+        };
+        EntryData {
+            kind: timeline::family(&entry.kind),
+            text: texts.index(&words::entry(history, entry)),
+            node: entry.node,
+            states: states.filter(|(node, state)| before.get(*node).copied().flatten() != *state).collect(),
+            causes: (causes != Causes::default())
+                .then(|| (causes.entries.into_iter().collect(), causes.messages.into_iter().collect())),
+            redundant: redundant.contains(&place),
+            cut,
+            links,
+            offset,
+        }
+    });
+    entries.collect()
+}
+
+/// All entries and messages that the sentences of the story refer to.
+fn causes_in(story: &[Sentence]) -> Causes {
+    let entries = story.iter().flat_map(|sentence| &sentence.entries);
+    let messages = story.iter().flat_map(|sentence| &sentence.messages);
+    Causes { entries: entries.copied().collect(), messages: messages.copied().collect() }
+}
+
+fn message(message: &Message, texts: &mut Texts) -> MessageData {
+    let fate = match message.fate {
+        Fate::Lost(Loss::Weather) => "lost",
+        Fate::Lost(Loss::Cut) => "cut",
+        Fate::Lost(Loss::Down) => "down",
+        Fate::Refused { .. } => "refused",
+        Fate::UnderWay => "underway",
+        Fate::Arrived { .. } => "arrived",
+    };
+    let purpose = match message.carried.cargo {
+        Cargo::Changes => "delta",
+        Cargo::Keys => "key",
+        Cargo::Question => "ask",
+        Cargo::Beat => "beat",
+    };
+    let content = texts.index(&message.carried.what);
+    let fate_text = texts.index(words::fate(message).trim_start_matches(", "));
+    (message.from, message.to, purpose, fate, content, fate_text, message.again.into())
+}
+
+fn outcome(write: &DiskWrite) -> &'static str {
+    match write.ended.map(|(_, outcome)| outcome) {
+        None => "pending",
+        Some(WriteOutcome::Durable) => "durable",
+        Some(WriteOutcome::Lost) => "lost",
+        Some(WriteOutcome::Torn) => "torn",
+        Some(WriteOutcome::Failed) => "failed",
+    }
+}

@@ -1,0 +1,135 @@
+// Shows the cluster at the current position: each node's status, fields and pending writes, and the messages in flight.
+
+// Limits for lists that are rebuilt at every position. The selected node always shows all of its fields and writes.
+const MAX_FIELDS = 12, MAX_WRITES = 4, MAX_MESSAGES = 100;
+
+const cards = data.nodes.map((name, node) => {
+  const button = html("button", "name", name), status = html("span", "status"), body = html("div", "body");
+  button.dataset.node = node;
+  button.title = `Select ${name}`;
+  const element = html("div", "card", html("div", "card-head", html("h3", "", button), status), body);
+  return { element, button, status, body, content: null };
+});
+
+function writeFate(write) {
+  if (write.outcome === "pending") return "still pending at the end";
+  const outcome = { durable: "becomes durable", lost: "is lost in a crash", torn: "is torn in a crash", failed: "fails" }[write.outcome];
+  return `${outcome} at ${when(view.run.timeAt(write.end))}`;
+}
+
+function messageFate(message) {
+  const text = TEXT[message.fateText];
+  if (message.fate === "underway") return "still in flight at the end";
+  // The text of a delivered message begins with its latency.
+  return isLost(message) ? text : `arrives at ${when(view.run.timeAt(message.end))}${text.replace(/^[^,]*/, "")}`;
+}
+
+// The status of a node as pairs of a style and a text.
+function statusLabels({ status, offset, cutTo, cutFrom }) {
+  const labels = [[status, status]];
+  if (offset) labels.push(["skewed", `clock ${duration(Math.abs(offset))} ${offset > 0 ? "ahead" : "behind"}`]);
+  const cut = (words, peers) => {
+    if (peers.length) labels.push(["cut", `${words} ${peers.length === N - 1 && N > 2 ? "all nodes" : peers.map(nodeName).join(", ")}`]);
+  };
+  cut("cut off from", cutTo.filter((peer) => cutFrom.includes(peer)));
+  cut("cannot send to", cutTo.filter((peer) => !cutFrom.includes(peer)));
+  cut("cannot receive from", cutFrom.filter((peer) => !cutTo.includes(peer)));
+  return labels;
+}
+
+// `previous` is the position of the previous shown event, so that changes in hidden events are marked too.
+function cardContent(node, previous) {
+  const { run, position } = view, status = run.statusAt(node, position), isSelected = node === view.node;
+  const all = [...run.fields[node].keys()].map((name) => [name, run.valueAt(node, name, position), run.valueAt(node, name, previous)]);
+  const present = all.filter(([, value, before]) => value !== null || before !== null);
+  const fields = present.filter(([, value, before], index) => isSelected || index < MAX_FIELDS || value !== before);
+  const pending = run.pendingWrites(node, position);
+  const writes = pending.filter((write, index) => isSelected || index < MAX_WRITES || isUnsuccessful(write));
+  return {
+    labels: statusLabels(status),
+    state: status.state,
+    fields,
+    writes: writes.map((write) => [write.text, write.outcome, writeFate(write)]),
+    omitted: [[present.length - fields.length, "more field"], [pending.length - writes.length, "more write"]].filter(([count]) => count),
+  };
+}
+
+function renderField([name, value, before]) {
+  const definition = html("dd", "");
+  if (value !== before && before !== null) definition.append(html("del", "", clip(TEXT[before], 60)), value === null ? "" : " → ");
+  if (value !== null) definition.append(value === before ? TEXT[value] : html("ins", "", TEXT[value]));
+  return html("div", value === before ? "field" : "field changed", html("dt", "", TEXT[name]), definition);
+}
+
+function renderCard(card, { labels, state, fields, writes, omitted }) {
+  card.status.replaceChildren(...labels.map(([style, text]) => html("span", `label ${style}`, text)));
+  if (state !== null) {
+    const badge = html("span", "state", `state ${letter(state)}`);
+    badge.style.setProperty("--state", colour(state));
+    card.status.append(badge);
+  }
+  card.body.replaceChildren();
+  if (fields.length) card.body.append(html("dl", "fields", ...fields.map(renderField)));
+  const renderWrite = ([text, outcome, fate]) => html("li", "", "Pending write ", html("code", "", TEXT[text]), " ", html("span", `fate w-${outcome}`, fate));
+  if (writes.length) card.body.append(html("ul", "writes", ...writes.map(renderWrite)));
+  if (omitted.length) card.body.append(html("p", "quiet", `Select the node to show ${omitted.map(([count, noun]) => plural(count, noun)).join(" and ")}.`));
+}
+
+function renderNodes() {
+  const { run, position } = view, active = run.events[position]?.node;
+  const previous = layout.stops[lastAtMost(layout.stops, position - 1)] ?? position - 1;
+  $("nodes-title").textContent = `Nodes at ${when(run.timeAt(position))}${runs.length > 1 ? ` in the ${runName(run)}` : ""}`;
+  cards.forEach((card, node) => {
+    const content = cardContent(node, previous), serialized = JSON.stringify(content);
+    if (serialized !== card.content) renderCard(card, content);
+    card.content = serialized;
+    card.element.classList.toggle("active", node === active);
+    card.button.setAttribute("aria-pressed", node === view.node);
+  });
+  reveal($("inspector"), cards[view.node >= 0 ? view.node : active]?.element);
+}
+
+// Scrolls one pane, unlike scrollIntoView, which would also scroll the page.
+function reveal(pane, element) {
+  if (!element) return;
+  const outer = pane.getBoundingClientRect(), inner = element.getBoundingClientRect();
+  const [above, below] = [inner.top - outer.top - 36, inner.bottom - outer.bottom + 8];
+  if (above < 0) pane.scrollTop += above;
+  else if (below > 0) pane.scrollTop += Math.min(above, below);
+}
+
+function renderMessages() {
+  const all = view.run.inFlight(view.position), { node } = view;
+  const messages = all.filter((message) => node < 0 || message.from === node || message.to === node);
+  const count = node < 0 ? all.length : `${messages.length} of ${all.length} involve ${nodeName(node)}`;
+  $("flight-title").textContent = `Messages in flight: ${count}`;
+  $("messages").replaceChildren(...messages.slice(-MAX_MESSAGES).reverse().map((message) => html(
+    "li", message.start === view.position ? "new" : "",
+    html("b", "", `${nodeName(message.from)} → ${nodeName(message.to)}`),
+    html("code", "", `${message.duplicate ? "(duplicate) " : ""}${TEXT[message.text]}`),
+    html("span", `fate f-${message.fate}`, messageFate(message)),
+  )));
+  if (messages.length > MAX_MESSAGES) $("messages").append(html("li", "quiet", `and ${plural(messages.length - MAX_MESSAGES, "earlier message")}`));
+}
+
+// A list item that moves to an event.
+function eventLink(at, time, text) {
+  const button = html("button", "", html("time", "", time), html("span", "", text));
+  if (at !== undefined) button.dataset.event = at;
+  return html("li", "", button);
+}
+
+function renderCauses() {
+  const { run, focus } = view;
+  $("selected").hidden = !focus?.isEvent;
+  if ($("selected").hidden) return;
+  const events = [...focus.events].filter((at) => !run.entries[run.events[at].index].redundant);
+  const causes = [
+    ...events.map((at) => [at, `${nodeName(run.events[at].node)} ${run.describe(run.events[at])}`]),
+    ...[...focus.messages].map((message) => [message.start, run.describeMessage(message)]),
+  ].sort(([one], [other]) => one - other);
+  $("selected-title").textContent = `Causes of: ${clip(run.describe(run.events[focus.of]), 60)}`;
+  $("causes").replaceChildren(...causes.map(([at, text]) => eventLink(at, when(run.timeAt(at)), text)));
+  if (!causes.length) $("causes").append(html("li", "quiet", "No other event was recorded as a cause."));
+}
+

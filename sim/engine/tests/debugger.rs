@@ -1,0 +1,183 @@
+//! Tests the data of the HTML debugger with a world that has one node, one disk write and one crash: the search for a
+//! passing branch, its bound, and the escaping of recorded text. `node/e2e/debugger` tests the page in a browser.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use symbolon_engine::cluster::Script;
+use symbolon_engine::history::{Details, Kind, Scribe, WriteOutcome};
+use symbolon_engine::shrink::Bound;
+use symbolon_engine::{Bug, Failure, Inspection, Plan, Reseed, RunMode, Verdict, World, debugger};
+
+const CRASH_MS: u64 = 700;
+const HOSTILE: &str = "</script><!--<script>{{data}}{{script}}{{style}}";
+const PLAN: &str = r#"
+nodes = ["n1"]
+until = "2s"
+
+[[act]]
+at = "100ms"
+on = "n1"
+do = { call = 1 }
+
+[[act]]
+at = "700ms"
+on = "n1"
+do = { crash = "10ms" }
+
+[[act]]
+at = "800ms"
+on = "n1"
+do = { call = 2 }
+"#;
+
+/// The conditions under which a run passes.
+#[derive(Clone, Copy, PartialEq)]
+enum Passes {
+    /// Without the crash, or if the crash draws salt 2.
+    WithLuck,
+    WithoutTheCrash,
+    Never,
+    Always,
+}
+
+#[derive(Clone)]
+struct OneWrite {
+    passes: Passes,
+    records_reseeded_runs: bool,
+    bound: Bound,
+    runs: Arc<AtomicUsize>,
+}
+
+impl OneWrite {
+    fn new(passes: Passes) -> OneWrite {
+        OneWrite { passes, records_reseeded_runs: true, bound: Bound::QUICK, runs: Arc::default() }
+    }
+
+    fn play(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
+        let crashes = plan.acts.iter().any(|act| act.at.ms() == CRASH_MS);
+        let passes = match self.passes {
+            Passes::WithLuck => !crashes || reseed.is_some_and(|one| one.at_ms <= CRASH_MS && one.salt == 2),
+            Passes::WithoutTheCrash => !crashes,
+            other => other == Passes::Always,
+        };
+        let (mut scribe, mut details) = (Scribe::new(plan.nodes.clone()), Details::default());
+        details.set_state(0, scribe.moment(), vec![(HOSTILE.into(), HOSTILE.into())]);
+        scribe.entry(Some(0), Kind::Up { kept: true }, Vec::new());
+        let write = details.begin_write(0, scribe.moment(), "vote".into());
+        scribe.now_ms = CRASH_MS;
+        details.end_write(write, scribe.moment(), if passes { WriteOutcome::Durable } else { WriteOutcome::Lost });
+        // The history has no entry for the failure, like one that has reached its size limit.
+        let failure = (!passes).then(|| Failure { check: "vote", at_ms: 1000, node: Some(0), what: HOSTILE.into() });
+        let history = (reseed.is_none() || self.records_reseeded_runs).then(|| Box::new(scribe.history));
+        Inspection::new(Verdict { failure, history, ..Verdict::default() }, details)
+    }
+
+    fn page(&self) -> String {
+        let plan = self.draw(0);
+        debugger::page(self, &plan, &self.inspect(&plan, None), HOSTILE)
+    }
+}
+
+impl World for OneWrite {
+    type Plan = Script<u64>;
+
+    fn program(&self) -> &str {
+        "one-write"
+    }
+
+    fn name(&self) -> &str {
+        "one-write"
+    }
+
+    fn bugs(&self) -> Vec<Bug> {
+        Vec::new()
+    }
+
+    fn bug(&self) -> Option<&str> {
+        None
+    }
+
+    fn with_bug(&self, _: Option<&str>) -> Option<OneWrite> {
+        None
+    }
+
+    fn bound(&self) -> Bound {
+        self.bound
+    }
+
+    fn draw(&self, _: u64) -> Script<u64> {
+        Script::read("plan.toml", &format!("story = {HOSTILE:?}{PLAN}")).expect("the plan is valid")
+    }
+
+    fn run(&self, plan: &Script<u64>, mode: RunMode) -> Verdict {
+        self.runs.fetch_add(1, Ordering::Relaxed);
+        self.play(plan, if let RunMode::Reseeded(reseed) = mode { Some(reseed) } else { None }).verdict
+    }
+
+    fn inspect(&self, plan: &Script<u64>, reseed: Option<Reseed>) -> Inspection {
+        self.play(plan, reseed)
+    }
+}
+
+fn data(page: &str) -> Value {
+    let (_, rest) = page.split_once(r#"type="application/json">"#).expect("the page has data");
+    serde_json::from_str(rest.split_once("</script>").expect("the element ends").0).expect("the data is JSON")
+}
+
+/// The outcome of the write in each run of the page.
+fn outcomes(data: &Value) -> Value {
+    data["runs"].as_array().expect("a list").iter().map(|run| run["writes"][0][2].clone()).collect()
+}
+
+#[test]
+fn the_branch_starts_at_the_last_moment_from_which_a_draw_passes() {
+    let data = data(&OneWrite::new(Passes::WithLuck).page());
+    assert_eq!(outcomes(&data), json!(["lost", "durable"]));
+    assert!(data["comparison"]["summary"].as_str().is_some_and(|text| text.contains("0.700 s")), "{data}");
+    assert_eq!(data["comparison"]["deleted"], "");
+}
+
+#[test]
+fn a_step_is_deleted_if_no_reseeded_run_passes_or_can_be_recorded() {
+    let unrecorded = OneWrite { records_reseeded_runs: false, ..OneWrite::new(Passes::WithLuck) };
+    for world in [OneWrite::new(Passes::WithoutTheCrash), unrecorded] {
+        let data = data(&world.page());
+        assert_eq!(outcomes(&data), json!(["lost", "durable"]));
+        let deleted = data["comparison"]["deleted"].as_str().expect("text");
+        assert!(deleted.contains("700ms") && deleted.contains("crash") && !deleted.contains("call"), "{deleted}");
+    }
+}
+
+#[test]
+fn the_search_respects_its_bound_and_reports_that_there_is_no_branch() {
+    let few_runs = Bound { runs: 20, ..Bound::QUICK };
+    let no_time = Bound { time: Duration::ZERO, ..Bound::QUICK };
+    for (bound, runs) in [(Bound::QUICK, 16 + 3), (few_runs, 5), (no_time, 0)] {
+        let world = OneWrite { bound, ..OneWrite::new(Passes::Never) };
+        let data = data(&world.page());
+        assert_eq!((outcomes(&data), world.runs.load(Ordering::Relaxed)), (json!(["lost"]), runs));
+        assert!(data["comparison"].is_object() && data["failure"]["check"] == "vote", "{data}");
+    }
+}
+
+#[test]
+fn a_passing_run_is_not_compared() {
+    let world = OneWrite::new(Passes::Always);
+    let data = data(&world.page());
+    assert_eq!((&data["comparison"], &data["failure"]), (&Value::Null, &Value::Null));
+    assert_eq!(world.runs.load(Ordering::Relaxed), 0);
+}
+
+#[test]
+fn recorded_text_cannot_change_the_markup() {
+    let page = OneWrite::new(Passes::WithLuck).page();
+    assert_eq!(["<script", "</script", "<!--"].map(|markup| page.matches(markup).count()), [2, 2, 0]);
+    assert!(page.contains("<title>&lt;/script&gt;&lt;!--&lt;script&gt;{{data}}{{script}}{{style}}</title>"));
+    let data = data(&page);
+    for text in [&data["title"], &data["replay"], &data["failure"]["what"], &data["texts"][0]] {
+        assert_eq!(text, HOSTILE);
+    }
+}
