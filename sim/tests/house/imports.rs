@@ -89,7 +89,7 @@ const ENGINE_LAYERS: Layers = &[
     &["branch", "shrink"],
     &["world"],
     &["report"],
-    &["failure"],
+    &["failure", "faults"],
     &["agenda", "chance", "history", "panics", "span", "text"],
 ];
 
