@@ -14,6 +14,7 @@ use tokio::sync::{Notify, mpsc};
 use super::clock::true_ms;
 use super::place::Place;
 use super::record::Seen;
+use crate::history::WriteOutcome;
 use crate::plan::Range;
 use crate::worlds::quick::Planted;
 use crate::worlds::simulated::Stored;
@@ -52,14 +53,15 @@ impl WholeDisk {
         self.writes.is_idle()
     }
 
-    fn apply(&mut self, batch: &[Row]) {
+    fn apply(&mut self, batch: &[Row]) -> WriteOutcome {
         if self.planted == Some(Planted::LoseWrites) {
             self.lost += 1;
             if self.lost.is_multiple_of(LOST_WRITES) {
-                return;
+                return WriteOutcome::Lost;
             }
         }
         self.stored.apply(batch.to_vec());
+        WriteOutcome::Durable
     }
 }
 
@@ -71,7 +73,7 @@ pub(super) fn crash(place: &Place, at_ms: u64) {
     // Batches are atomic. The `tear-disk` step damages a stored row.
     let crash = disk.writes.crash(place.chance.at_ms(at_ms).at(CRASH).at(incarnation), 0);
     for (_, batch) in crash.kept {
-        disk.apply(&batch);
+        place.record.add(at_ms, place.index, Seen::WriteEnded(disk.apply(&batch)));
         place.record.add(at_ms, place.index, Seen::Landed(batch));
     }
 }
@@ -183,6 +185,7 @@ impl MemoryStore {
             Some(CommitOutcome::Durable(group)) => group,
             Some(CommitOutcome::Failed(_)) => {
                 disk.failures += 1;
+                self.place.record.add(true_ms(), self.place.index, Seen::WritesFailed);
                 disk.opened += 1;
                 self.reports.send(Report::Failed("planned".into())).ok();
                 return false;
@@ -191,7 +194,7 @@ impl MemoryStore {
         };
         let last = group.last().map(|(id, _)| *id);
         for (_, batch) in group {
-            disk.apply(&batch);
+            self.place.record.add(true_ms(), self.place.index, Seen::WriteEnded(disk.apply(&batch)));
             self.place.record.add(true_ms(), self.place.index, Seen::Landed(batch));
         }
         if disk.planted != Some(Planted::SendBeforeDurable)
