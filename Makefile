@@ -25,7 +25,7 @@ BINARIES = --workspace --bins --test closed_pipe
 MUTANTS = --features symbolon-core/mutants,symbolon-sim/mutants
 
 # The suites of `make e2e`. Each is a script in node/e2e.
-SUITES = acme alerts apps browser clients forward-auth helm kerberos ldap ldap-server lifecycle mcp openapi packages proxies saml upgrade
+SUITES = acme alerts apps browser clients debugger forward-auth helm kerberos ldap ldap-server lifecycle mcp openapi packages proxies saml upgrade
 
 SIM = $(CARGO) run --locked --quiet --release --bin symbolon-sim --
 flag = $(if $(2),--$(1) $(2))

@@ -130,7 +130,10 @@ function renderDifferences() {
   const note = ended ? ` (the ${runName(ended)} ended at ${when(ended.timeAt(ended.last))})` : "";
   $("differences-title").textContent = `State differences at ${when(time)}${note}: ${all.length}`;
   const selected = all.filter(([name]) => name === nodeName(view.node)), others = all.filter(([name]) => name !== nodeName(view.node));
-  const rows = [...selected, ...others].slice(0, MAX_DIFFERENCES).map((row) => html("tr", "", ...row.map((text) => html("td", "", text))));
+  const rows = [...selected, ...others].slice(0, MAX_DIFFERENCES).map(([name, field, failing, passing]) => html(
+    "tr", "", html("td", "", name), html("td", "", field),
+    html("td", "", ...markItems(failing, passing, "mark")), html("td", "", ...markItems(passing, failing, "mark")),
+  ));
   const head = html("thead", "", html("tr", "", ...["Node", "Field", "Failing run", "Passing branch"].map((title) => html("th", "", title))));
   $("different").replaceChildren(rows.length ? html("table", "", head, html("tbody", "", ...rows)) : html("p", "quiet", "The recorded states are equal."));
   if (all.length > rows.length) $("different").append(html("p", "quiet", `and ${all.length - rows.length} more; select a node to list its differences first`));

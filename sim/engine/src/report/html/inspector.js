@@ -2,6 +2,8 @@
 
 // Limits for lists that are rebuilt at every position. The selected node always shows all of its fields and writes.
 const MAX_FIELDS = 12, MAX_WRITES = 4, MAX_MESSAGES = 100;
+// Longer values are clipped, unless they have just changed or their node is selected.
+const SHORT_VALUE = 72;
 
 const cards = data.nodes.map((name, node) => {
   const button = html("button", "name", name), status = html("span", "status"), body = html("div", "body");
@@ -49,19 +51,35 @@ function cardContent(node, previous) {
     labels: statusLabels(status),
     state: status.state,
     fields,
+    isSelected,
     writes: writes.map((write) => [write.text, write.outcome, writeFate(write)]),
     omitted: [[present.length - fields.length, "more field"], [pending.length - writes.length, "more write"]].filter(([count]) => count),
   };
 }
 
-function renderField([name, value, before]) {
-  const definition = html("dd", "");
-  if (value !== before && before !== null) definition.append(html("del", "", clip(TEXT[before], 60)), value === null ? "" : " → ");
-  if (value !== null) definition.append(value === before ? TEXT[value] : html("ins", "", TEXT[value]));
-  return html("div", value === before ? "field" : "field changed", html("dt", "", TEXT[name]), definition);
+// Splits a value such as "a 1, b 2" into its items and separators.
+const items = (text) => text.split(/([,;] )/);
+
+// A value in which the items that `other` lacks are wrapped in `tag`.
+function markItems(text, other, tag) {
+  const known = new Set(items(other));
+  return items(text).map((item, index) => (index % 2 || known.has(item) ? item : html(tag, "", item)));
 }
 
-function renderCard(card, { labels, state, fields, writes, omitted }) {
+function renderChange(value, before) {
+  if (value === undefined) return [html("del", "", clip(before, SHORT_VALUE))];
+  if (before === undefined) return [html("ins", "", value)];
+  if (value.length + before.length <= SHORT_VALUE) return [html("del", "", before), " → ", html("ins", "", value)];
+  const kept = new Set(items(value)), removed = items(before).filter((item, index) => index % 2 === 0 && !kept.has(item));
+  return [...markItems(value, before, "ins"), ...(removed.length ? [" ", html("del", "", clip(removed.join(", "), SHORT_VALUE))] : [])];
+}
+
+function renderField([name, value, before], isSelected) {
+  const content = value !== before ? renderChange(TEXT[value], TEXT[before]) : [isSelected ? TEXT[value] : clip(TEXT[value], SHORT_VALUE)];
+  return html("div", value === before ? "field" : "field changed", html("dt", "", TEXT[name]), html("dd", "", ...content));
+}
+
+function renderCard(card, { labels, state, fields, writes, omitted, isSelected }) {
   card.status.replaceChildren(...labels.map(([style, text]) => html("span", `label ${style}`, text)));
   if (state !== null) {
     const badge = html("span", "state", `state ${letter(state)}`);
@@ -69,7 +87,7 @@ function renderCard(card, { labels, state, fields, writes, omitted }) {
     card.status.append(badge);
   }
   card.body.replaceChildren();
-  if (fields.length) card.body.append(html("dl", "fields", ...fields.map(renderField)));
+  if (fields.length) card.body.append(html("dl", "fields", ...fields.map((field) => renderField(field, isSelected))));
   const renderWrite = ([text, outcome, fate]) => html("li", "", "Pending write ", html("code", "", TEXT[text]), " ", html("span", `fate w-${outcome}`, fate));
   if (writes.length) card.body.append(html("ul", "writes", ...writes.map(renderWrite)));
   if (omitted.length) card.body.append(html("p", "quiet", `Select the node to show ${omitted.map(([count, noun]) => plural(count, noun)).join(" and ")}.`));

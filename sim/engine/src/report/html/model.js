@@ -103,7 +103,12 @@ class Run {
       if (isLost(message)) message.end = Math.max(message.start, this.positionAt(this.events[message.start].t + median)) + 1;
     }
     this.writesOf = data.nodes.map(() => []);
-    for (const write of this.writes) this.writesOf[write.node].push(write);
+    for (const write of this.writes) {
+      this.writesOf[write.node].push(write);
+      // A world may report an unsuccessful write in an entry of its own, which then replaces the write's row.
+      const next = this.events[write.end + 1];
+      write.hasEntry = next?.type === ENTRY && this.rowKind(next) === "alarm" && this.describe(next).endsWith(TEXT[write.text]);
+    }
   }
 
   // For each node, the values that each of its fields has had.
@@ -173,7 +178,7 @@ class Run {
   // The style of an event that has a row of text in the timeline; null for other events.
   rowKind({ type, index }) {
     if (type === ENTRY) return this.entries[index].kind;
-    return type === WRITE_END && isUnsuccessful(this.writes[index]) ? "bad-write" : null;
+    return type === WRITE_END && isUnsuccessful(this.writes[index]) && !this.writes[index].hasEntry ? "bad-write" : null;
   }
 
   describe(event) {
@@ -229,11 +234,12 @@ function isMessageShown(run, message) {
 function isShown(run, at) {
   const event = run.events[at], { shown } = view, kind = run.rowKind(event);
   if (event.type === ENTRY && run.entries[event.index].redundant) return false;
+  if (event.type === WRITE_END && run.writes[event.index].hasEntry) return false;
   if (run.inStory.events.has(at)) return true;
   const messages = run.messagesOf(event);
   if (at < run.startup && !shown.startup) return messages.some((message) => run.inStory.messages.has(message));
   if (messages.some((message) => isMessageShown(run, message))) return true;
-  if (shown.storyOnly) return ["scene", "fault", "heal", "failed", "bad-write"].includes(kind);
+  if (shown.storyOnly) return ["scene", "fault", "heal", "failed", "alarm", "bad-write"].includes(kind);
   if (kind) return shown[ENTRY_FILTERS[kind]] ?? true;
   return (event.changes !== null && shown.state) || (messages.length === 0 && event.type !== STATE && shown.write);
 }
