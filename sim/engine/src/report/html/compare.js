@@ -17,11 +17,19 @@ function findDivergence(one, other) {
   return at;
 }
 
+// The first event of a run after the shared ones.
+function firstDifference(run) {
+  let at = Math.min(divergence, run.last);
+  while (at < run.last && run.isRedundant(at)) at++;
+  return at;
+}
+
 const divergenceTime = () => Math.min(...runs.map((run) => run.events[divergence]?.t ?? run.timeAt(run.last)));
 
 // The position in a run that corresponds to the current one: the same event if the run has it, or else the same time.
 function counterpart(run) {
   if (run === view.run || view.position < divergence) return view.position;
+  if (view.position === firstDifference(view.run) && run.timeAt(firstDifference(run)) === view.run.timeAt(view.position)) return firstDifference(run);
   const time = view.run.timeAt(view.position), key = eventKey(view.run, view.position), last = run.positionAt(time);
   for (let at = last; at >= divergence && run.events[at].t === time; at--) if (eventKey(run, at) === key) return at;
   return Math.min(run.last, Math.max(divergence - 1, last));
@@ -32,7 +40,10 @@ function counterpart(run) {
 let pairs = null;
 
 function alignRuns() {
-  const [left, right] = runs.map((run) => [...run.events.keys()].filter((at) => at === divergence || isShown(run, at)));
+  const [left, right] = runs.map((run) => {
+    const first = firstDifference(run);
+    return [...run.events.keys()].filter((at) => at === first || isShown(run, at));
+  });
   const time = (side, at) => (at === undefined ? Infinity : runs[side].events[at].t);
   const rows = [];
   for (let i = 0, j = 0; i < left.length || j < right.length;) {
@@ -105,7 +116,7 @@ function renderContinuations() {
   const isOutside = isNew || index < renderedPairs[0] || index >= renderedPairs[1];
   if (isOutside) renderPairs(index - PAGE_ROWS, index + PAGE_ROWS);
   const current = markCurrentPair();
-  if (view.position !== divergence) return reveal(pane, current);
+  if (view.position !== firstDifference(view.run)) return reveal(pane, current);
   const fork = pane.querySelector(".fork");
   if (fork) pane.scrollTop = fork.offsetTop - (CONTEXT_ROWS + 1) * (LINE + ROW_PADDING);
   reveal(pane, current);

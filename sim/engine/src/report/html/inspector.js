@@ -119,8 +119,8 @@ function reveal(pane, element) {
 function renderMessages() {
   const all = view.run.inFlight(view.position), { node } = view;
   const messages = all.filter((message) => node < 0 || message.from === node || message.to === node);
-  const count = node < 0 ? all.length : `${messages.length} of ${all.length} involve ${nodeName(node)}`;
-  $("flight-title").textContent = `Messages in flight: ${count}`;
+  const scope = node < 0 ? "" : ` to or from ${nodeName(node)}`, others = all.length - messages.length;
+  $("flight-title").textContent = `Messages in flight${scope}: ${messages.length}${others ? ` (and ${others} between other nodes)` : ""}`;
   $("messages").replaceChildren(...messages.slice(-MAX_MESSAGES).reverse().map((message) => html(
     "li", message.start === view.position ? "new" : "",
     html("b", "", `${nodeName(message.from)} → ${nodeName(message.to)}`),
@@ -141,7 +141,7 @@ function renderCauses() {
   const { run, focus } = view;
   $("selected").hidden = !focus?.isEvent;
   if ($("selected").hidden) return;
-  const events = [...focus.events].filter((at) => !run.entries[run.events[at].index].redundant);
+  const events = [...focus.events].filter((at) => !run.isRedundant(at));
   const causes = [
     ...events.map((at) => [at, `${nodeName(run.events[at].node)} ${run.describe(run.events[at])}`]),
     ...[...focus.messages].map((message) => [message.start, run.describeMessage(message)]),

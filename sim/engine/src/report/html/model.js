@@ -181,6 +181,12 @@ class Run {
     return type === WRITE_END && isUnsuccessful(this.writes[index]) && !this.writes[index].hasEntry ? "bad-write" : null;
   }
 
+  // Whether another event reports the same.
+  isRedundant(at) {
+    const { type, index } = this.events[at];
+    return (type === ENTRY && this.entries[index].redundant) || (type === WRITE_END && this.writes[index].hasEntry);
+  }
+
   describe(event) {
     const { type, index } = event;
     if (type === ENTRY) return TEXT[this.entries[index].text];
@@ -233,8 +239,7 @@ function isMessageShown(run, message) {
 // Whether the filters show an event. Stepping skips the others.
 function isShown(run, at) {
   const event = run.events[at], { shown } = view, kind = run.rowKind(event);
-  if (event.type === ENTRY && run.entries[event.index].redundant) return false;
-  if (event.type === WRITE_END && run.writes[event.index].hasEntry) return false;
+  if (run.isRedundant(at)) return false;
   if (run.inStory.events.has(at)) return true;
   const messages = run.messagesOf(event);
   if (at < run.startup && !shown.startup) return messages.some((message) => run.inStory.messages.has(message));

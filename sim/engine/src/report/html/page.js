@@ -126,13 +126,13 @@ function selectSentence(index) {
 const selectNode = (node) => navigate({ node: node === view.node ? -1 : node });
 const switchTo = (run) => run && navigate({ run, position: counterpart(run) });
 const goToFailure = () => data.failure && goTo(runs[0].failure, { run: runs[0] });
-const goToDivergence = () => divergence !== null && goTo(divergence);
+const goToDivergence = () => divergence !== null && goTo(firstDifference(view.run));
 
 function toggleComparison() {
   if (!data.comparison) return;
   const isFirstTime = !view.comparing && pairs === null && divergence !== null;
   const hadFocus = $("left").contains(document.activeElement);
-  navigate({ comparing: !view.comparing, position: isFirstTime ? divergence : view.position });
+  navigate({ comparing: !view.comparing, position: isFirstTime ? firstDifference(view.run) : view.position });
   if (hadFocus) $("show-comparison").focus();
 }
 
