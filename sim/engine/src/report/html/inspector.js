@@ -1,9 +1,8 @@
 // Shows the cluster at the current position: each node's status, fields and pending writes, and the messages in flight.
 
-// Limits for lists that are rebuilt at every position. The selected node always shows all of its fields and writes.
-const MAX_FIELDS = 12, MAX_WRITES = 4, MAX_MESSAGES = 100;
-// Longer values are clipped, unless they have just changed or their node is selected.
-const SHORT_VALUE = 72;
+// Unless it is expanded, a node with more than MAX_FIELDS fields shows only those that changed most recently, so that
+// several nodes fit on the screen. Its values are also clipped, except those that have just changed.
+const MAX_FIELDS = 10, RECENT_FIELDS = 2, SHORT_VALUE = 72, MAX_WRITES = 4, MAX_MESSAGES = 100;
 
 const cards = data.nodes.map((name, node) => {
   const button = html("button", "name", name), status = html("span", "status"), body = html("div", "body");
@@ -41,17 +40,20 @@ function statusLabels({ status, offset, cutTo, cutFrom }) {
 
 // `previous` is the position of the previous shown event, so that changes in hidden events are marked too.
 function cardContent(node, previous) {
-  const { run, position } = view, status = run.statusAt(node, position), isSelected = node === view.node;
+  const { run, position } = view, status = run.statusAt(node, position), isExpanded = view.allFields || node === view.node;
   const all = [...run.fields[node].keys()].map((name) => [name, run.valueAt(node, name, position), run.valueAt(node, name, previous)]);
   const present = all.filter(([, value, before]) => value !== null || before !== null);
-  const fields = present.filter(([, value, before], index) => isSelected || index < MAX_FIELDS || value !== before);
+  const changedAt = ([name]) => latest(run.fields[node].get(name), position).from;
+  const isBrief = !isExpanded && run.fields[node].size > MAX_FIELDS;
+  const recent = isBrief ? present.toSorted((one, other) => changedAt(other) - changedAt(one)).slice(0, RECENT_FIELDS) : present;
+  const fields = present.filter((field) => recent.includes(field) || field[1] !== field[2]);
   const pending = run.pendingWrites(node, position);
-  const writes = pending.filter((write, index) => isSelected || index < MAX_WRITES || isUnsuccessful(write));
+  const writes = pending.filter((write, index) => isExpanded || index < MAX_WRITES || isUnsuccessful(write));
   return {
     labels: statusLabels(status),
     state: status.state,
     fields,
-    isSelected,
+    isExpanded,
     writes: writes.map((write) => [write.text, write.outcome, writeFate(write)]),
     omitted: [[present.length - fields.length, "more field"], [pending.length - writes.length, "more write"]].filter(([count]) => count),
   };
@@ -69,17 +71,17 @@ function markItems(text, other, tag) {
 function renderChange(value, before) {
   if (value === undefined) return [html("del", "", clip(before, SHORT_VALUE))];
   if (before === undefined) return [html("ins", "", value)];
-  if (value.length + before.length <= SHORT_VALUE) return [html("del", "", before), " → ", html("ins", "", value)];
+  if (value.length + before.length <= SHORT_VALUE / 2) return [html("del", "", before), " → ", html("ins", "", value)];
   const kept = new Set(items(value)), removed = items(before).filter((item, index) => index % 2 === 0 && !kept.has(item));
   return [...markItems(value, before, "ins"), ...(removed.length ? [" ", html("del", "", clip(removed.join(", "), SHORT_VALUE))] : [])];
 }
 
-function renderField([name, value, before], isSelected) {
-  const content = value !== before ? renderChange(TEXT[value], TEXT[before]) : [isSelected ? TEXT[value] : clip(TEXT[value], SHORT_VALUE)];
+function renderField([name, value, before], isExpanded) {
+  const content = value !== before ? renderChange(TEXT[value], TEXT[before]) : [isExpanded ? TEXT[value] : clip(TEXT[value], SHORT_VALUE)];
   return html("div", value === before ? "field" : "field changed", html("dt", "", TEXT[name]), html("dd", "", ...content));
 }
 
-function renderCard(card, { labels, state, fields, writes, omitted, isSelected }) {
+function renderCard(card, { labels, state, fields, writes, omitted, isExpanded }) {
   card.status.replaceChildren(...labels.map(([style, text]) => html("span", `label ${style}`, text)));
   if (state !== null) {
     const badge = html("span", "state", `state ${letter(state)}`);
@@ -87,16 +89,17 @@ function renderCard(card, { labels, state, fields, writes, omitted, isSelected }
     card.status.append(badge);
   }
   card.body.replaceChildren();
-  if (fields.length) card.body.append(html("dl", "fields", ...fields.map((field) => renderField(field, isSelected))));
+  if (fields.length) card.body.append(html("dl", "fields", ...fields.map((field) => renderField(field, isExpanded))));
   const renderWrite = ([text, outcome, fate]) => html("li", "", "Pending write ", html("code", "", TEXT[text]), " ", html("span", `fate w-${outcome}`, fate));
   if (writes.length) card.body.append(html("ul", "writes", ...writes.map(renderWrite)));
-  if (omitted.length) card.body.append(html("p", "quiet", `Select the node to show ${omitted.map(([count, noun]) => plural(count, noun)).join(" and ")}.`));
+  if (omitted.length) card.body.append(html("p", "more", omitted.map(([count, noun]) => plural(count, noun)).join(", ")));
 }
 
 function renderNodes() {
   const { run, position } = view, active = run.events[position]?.node;
   const previous = layout.stops[lastAtMost(layout.stops, position - 1)] ?? position - 1;
   $("nodes-title").textContent = `Nodes at ${when(run.timeAt(position))}${runs.length > 1 ? ` in the ${runName(run)}` : ""}`;
+  $("all-fields").setAttribute("aria-pressed", view.allFields);
   cards.forEach((card, node) => {
     const content = cardContent(node, previous), serialized = JSON.stringify(content);
     if (serialized !== card.content) renderCard(card, content);

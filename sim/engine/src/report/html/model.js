@@ -230,7 +230,7 @@ class Run {
 const runs = data.runs.map((raw) => new Run(raw));
 
 // What the user has selected. `focus` contains the highlighted events and messages, and `shown` the state of each filter.
-const view = { run: runs[0], position: 0, node: -1, comparing: false, focus: null, shown: {} };
+const view = { run: runs[0], position: 0, node: -1, comparing: false, allFields: false, focus: null, shown: {} };
 
 function isMessageShown(run, message) {
   return run.inStory.messages.has(message) || (!view.shown.storyOnly && view.shown[message.purpose]);

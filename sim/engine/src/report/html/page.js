@@ -194,6 +194,7 @@ function buildPanes() {
   }
   data.nodes.forEach((name, node) => $("node").append(new Option(name, node)));
   $("nodes").append(...cards.map((card) => card.element));
+  $("all-fields").hidden = runs.every((run) => run.fields.every((fields) => fields.size === 0));
   $("canvas").prepend(startupRow);
 }
 
@@ -244,6 +245,7 @@ function listen() {
     passing: () => switchTo(runs[1]),
     "show-comparison": toggleComparison,
     "to-divergence": goToDivergence,
+    "all-fields": () => update({ allFields: !view.allFields }),
     copy: () => navigator.clipboard?.writeText(data.replay).catch(() => getSelection().selectAllChildren($("replay"))),
   };
   for (const id in actions) $(id).addEventListener("click", actions[id]);
@@ -251,6 +253,7 @@ function listen() {
     if (target.closest(selector)) action(target.closest(selector));
   });
   for (const id of ["heads", "nodes"]) onClick(id, "[data-node]", ({ dataset }) => selectNode(Number(dataset.node)));
+  onClick("nodes", ".more", (more) => more.closest(".card").querySelector(".name").click());
   onClick("story", "li", (item) => selectSentence([...$("story").children].indexOf(item)));
   onClick("causes", "[data-event]", ({ dataset }) => navigate({ position: Number(dataset.event) }));
   onClick("continuations", "[data-event]", ({ dataset }) => goTo(Number(dataset.event), { run: runs[dataset.run] }));
