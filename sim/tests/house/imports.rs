@@ -84,7 +84,7 @@ const TESTBED: Layers = &[
 ];
 
 const ENGINE_LAYERS: Layers = &[
-    &["cli", "cluster"],
+    &["cli", "cluster", "testing"],
     &["debugger", "explain", "fleet", "hunt"],
     &["branch", "shrink"],
     &["world"],
