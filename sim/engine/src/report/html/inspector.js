@@ -25,12 +25,22 @@ function messageFate(message) {
   return isLost(message) ? text : `arrives at ${when(view.run.timeAt(message.end))}${text.replace(/^[^,]*/, "")}`;
 }
 
+// The names of nodes, with four or more adjacent ones as a range: "n1, n5–n9".
+function nodeRanges(nodes) {
+  const ranges = [];
+  for (const node of nodes) {
+    if (ranges.at(-1)?.at(-1) === node - 1) ranges.at(-1).push(node);
+    else ranges.push([node]);
+  }
+  return ranges.flatMap((range) => (range.length < 4 ? range.map(nodeName) : `${nodeName(range[0])}–${nodeName(range.at(-1))}`)).join(", ");
+}
+
 // The status of a node as pairs of a style and a text.
 function statusLabels({ status, offset, cutTo, cutFrom }) {
   const labels = [[status, status]];
   if (offset) labels.push(["skewed", `clock ${duration(Math.abs(offset))} ${offset > 0 ? "ahead" : "behind"}`]);
   const cut = (words, peers) => {
-    if (peers.length) labels.push(["cut", `${words} ${peers.length === N - 1 && N > 2 ? "all nodes" : peers.map(nodeName).join(", ")}`]);
+    if (peers.length) labels.push(["cut", `${words} ${peers.length === N - 1 && N > 2 ? "all nodes" : nodeRanges(peers)}`]);
   };
   cut("cut off from", cutTo.filter((peer) => cutFrom.includes(peer)));
   cut("cannot send to", cutTo.filter((peer) => !cutFrom.includes(peer)));

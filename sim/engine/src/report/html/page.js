@@ -41,7 +41,7 @@ function navigate(changes) {
 
 function renderControls() {
   const { run, position } = view, event = run.events[position], { stops } = layout;
-  const count = `${(position + 1).toLocaleString("en")} of ${run.events.length.toLocaleString("en")}`;
+  const count = `${thousands(position + 1)} of ${thousands(run.events.length)}`;
   const text = event ? [html("b", "", nodeName(event.node)), " ", html("span", "", clip(run.describe(event), 300))] : [];
   const place = event ? `${when(event.t)} · event ${count}${run === runs[0] ? "" : " in the passing branch"}` : "No events were recorded.";
   $("current").replaceChildren(html("span", "quiet", place), " ", ...text);
