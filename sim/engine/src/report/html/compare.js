@@ -11,7 +11,19 @@ const eventKey = (run, at) => `${run.events[at].t} ${run.events[at].node} ${run.
 const divergence = runs.length < 2 ? null : findDivergence(...runs);
 
 function findDivergence(one, other) {
-  const isSame = (at) => eventKey(one, at) === eventKey(other, at) && String(one.events[at].changes) === String(other.events[at].changes);
+  // Texts are compared by index, which is much faster than describing every event.
+  const isSame = (at) => {
+    const left = one.events[at], right = other.events[at], { type, index, count } = left;
+    if (left.t !== right.t || left.node !== right.node || type !== right.type || index !== right.index || count !== right.count) return false;
+    if (left.changes !== right.changes && String(left.changes) !== String(right.changes)) return false;
+    if (type === ENTRY) return one.entries[index].text === other.entries[index].text;
+    if (type === WRITE_START) return one.writes[index].text === other.writes[index].text;
+    if (type === WRITE_END) return one.writes[index].outcome === other.writes[index].outcome;
+    if (type === DELIVERY) return one.messages[index].fate === other.messages[index].fate;
+    // Only a random loss is decided when a message is sent.
+    const isSameMessage = (a, b) => a.to === b.to && a.text === b.text && (a.fate === "lost") === (b.fate === "lost");
+    return one.messagesOf(left).every((message, offset) => isSameMessage(message, other.messages[index + offset]));
+  };
   let at = 0;
   while (at <= Math.min(one.last, other.last) && isSame(at)) at++;
   return at;

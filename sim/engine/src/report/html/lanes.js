@@ -23,7 +23,7 @@ function drawLanes(first, last) {
   for (let at = first; at <= last; at++) if (layout.size[at]) drawEvent(layers, run.events[at], at);
   run.periods.forEach((periods, node) => {
     for (let index = lastAtMost(periods, first - 1, (period) => period.from); periods[index]?.from <= last; index++) {
-      drawPeriod(layers, node, periods[index], y(periods[index].from), y(periods[index + 1]?.from ?? Infinity));
+      drawPeriod(layers, node, periods[index], y(periods[index].from), y(periods[index + 1]?.from ?? NEVER));
     }
     if (view.shown.clock && layout.lane >= 40) drawClock(layers, node, y);
   });
@@ -32,7 +32,7 @@ function drawLanes(first, last) {
     if (overlaps(write) && isWanted && !isFolded(write.end)) drawWrite(layers, write, y(write.start), y(write.end));
   }
   for (const message of run.messages) {
-    if (message.start > last || (message.end === Infinity ? message.start : message.end) < first) continue;
+    if (message.start > last || (message.end === NEVER ? message.start : message.end) < first) continue;
     if (isMessageShown(run, message) && !isFolded(isLost(message) ? message.start : Math.min(message.end, run.last))) drawMessage(layers, message);
   }
   lanes.replaceChildren(...Object.values(layers));
@@ -64,7 +64,8 @@ function drawPeriod({ bars, front }, node, { from, status, state }, y0, y1) {
   const x = layout.x(node), size = Math.min(8.5, layout.lane / 2 - 1);
   if (status === "down") return bars.append(svg("path", { class: "gone", d: `M${x} ${y0}V${y1}` }));
   const style = `fill:${state === null ? "var(--faint)" : colour(state)}`;
-  bars.append(svg("rect", { class: `alive ${status}`, x: x - size / 2, y: y0, width: size, height: y1 - y0, rx: 3, style }));
+  const width = Math.min(size, layout.lane / 4);
+  bars.append(svg("rect", { class: `alive ${status}`, x: x - width / 2, y: y0, width, height: y1 - y0, rx: 3, style }));
   if (status === "paused") return bars.append(svg("rect", { class: "gone", x: x - size, y: y0, width: 2 * size, height: y1 - y0, rx: 4 }));
   if (state === null || y0 !== yOf(from)) return;
   const name = letter(state);
@@ -76,7 +77,7 @@ function drawPeriod({ bars, front }, node, { from, status, state }, y0, y1) {
 // A line beside the lane, whose distance grows with the clock's offset. It is on the right if the clock is ahead.
 function drawClock({ bars }, node, y) {
   view.run.clocks[node].forEach(({ from, offset }, index, all) => {
-    const [y0, y1] = [y(from), y(all[index + 1]?.from ?? Infinity)];
+    const [y0, y1] = [y(from), y(all[index + 1]?.from ?? NEVER)];
     const x = layout.x(node) + Math.sign(offset) * (13 + Math.min(6, Math.log10(1 + Math.abs(offset))));
     if (offset && y1 > y0) bars.append(svg("path", { class: "clock", d: `M${layout.x(node)} ${y0}H${x}V${y1}H${layout.x(node)}` }));
   });

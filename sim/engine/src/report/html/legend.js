@@ -13,10 +13,10 @@ const sign = (shapes) => svg("svg", { width: 36, height: 16, "aria-hidden": true
 function filters() {
   const purposes = new Set(runs.flatMap((run) => run.messages.map((message) => message.purpose)));
   // Queries are hidden at first only where they would bury the messages with changes.
-  const messages = (key, label, on) => [key, purposes.size > 1 ? label : "messages", on || purposes.size === 1, purposes.has(key), arrowSign(`c-${key}`)];
+  const messages = (key, label, on) => [key, label, on || purposes.size === 1, purposes.has(key), arrowSign(`c-${key}`)];
   const entries = (key, label, on) => [key, label, on, hasEntry((entry) => ENTRY_FILTERS[entry.kind] === key), dotSign()];
   return [
-    messages("delta", "messages with changes", true),
+    messages("delta", purposes.has("ask") || purposes.has("key") ? "messages with changes" : "messages", true),
     messages("ask", "requests and other queries", !purposes.has("delta")),
     messages("key", "messages with keys", false),
     messages("beat", "heartbeats", false),

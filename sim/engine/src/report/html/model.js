@@ -8,6 +8,8 @@ const TEXT = data.texts, N = data.nodes.length;
 
 // The event types of events.rs.
 const DELIVERY = 0, WRITE_END = 1, STATE = 2, WRITE_START = 3, SEND = 4, ENTRY = 5;
+// The position of an end that the run does not reach. Unlike Infinity, a small integer needs no allocation.
+const NEVER = 1e9;
 const WRITE_OUTCOMES = { durable: "durable", lost: "lost in a crash", torn: "torn in a crash", failed: "failed" };
 const STATUS_AFTER = { up: "up", down: "down", paused: "paused", resumed: "up" };
 // The filter of each kind of entry that can be hidden.
@@ -64,10 +66,10 @@ const latest = (changes, position) => changes[lastAtMost(changes, position, (cha
 class Run {
   constructor(raw) {
     Object.assign(this, { entries: raw.entries, story: raw.story, skipped: raw.skipped, omitted: raw.omitted });
-    this.messages = raw.messages.map(([from, to, purpose, fate, text, fateText, duplicate]) => (
-      { from, to, purpose, fate, text, fateText, duplicate, start: -1, end: Infinity }));
-    this.writes = raw.writes.map(([node, text, outcome]) => ({ node, text, outcome, start: -1, end: Infinity }));
-    this.events = raw.events.map(([t, type, index, count]) => ({ t, type, index, count, node: -1, changes: null }));
+    this.messages = raw.messages.map((row) => (
+      { from: row[0], to: row[1], purpose: row[2], fate: row[3], text: row[4], fateText: row[5], duplicate: row[6], start: -1, end: NEVER }));
+    this.writes = raw.writes.map(([node, text, outcome]) => ({ node, text, outcome, start: -1, end: NEVER }));
+    this.events = raw.events.map((row) => ({ t: row[0], type: row[1], index: row[2], count: row[3], node: -1, changes: null }));
     this.last = this.events.length - 1;
     this.linkEvents();
     this.indexFields(raw.changes);
@@ -146,11 +148,11 @@ class Run {
       if (node !== undefined && STATUS_AFTER[kind]) update(node, event, { status: STATUS_AFTER[kind] });
       if (node !== undefined && offset !== undefined) this.clocks[node].push({ from: event, offset });
       if (kind === "cut") {
-        this.cuts.push({ cut, text, start: event, end: Infinity, links: new Set(links.map(([from, to]) => from * N + to)) });
+        this.cuts.push({ cut, text, start: event, end: NEVER, links: new Set(links.map(([from, to]) => from * N + to)) });
         open.push(this.cuts.at(-1));
       } else if (kind === "mended") {
         for (const one of open) if (cut === undefined || one.cut === cut) one.end = event;
-        open = open.filter((one) => one.end === Infinity);
+        open = open.filter((one) => one.end === NEVER);
       }
     }
   }
@@ -228,7 +230,7 @@ class Run {
   }
 }
 
-const runs = data.runs.map((raw) => new Run(raw));
+const runs = data.runs.splice(0).map((raw) => new Run(raw));
 
 // What the user has selected. `focus` contains the highlighted events and messages, and `shown` the state of each filter.
 const view = { run: runs[0], position: 0, node: -1, comparing: false, allFields: false, focus: null, shown: {} };
