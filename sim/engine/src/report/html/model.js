@@ -198,9 +198,9 @@ class Run {
     if (type === WRITE_END) return `write ${WRITE_OUTCOMES[this.writes[index].outcome]}: ${TEXT[this.writes[index].text]}`;
     const messages = this.messagesOf(event), [first] = messages;
     if (type === DELIVERY) return `${first.fate === "refused" ? "reject" : "receive"} from ${nodeName(first.from)}: ${TEXT[first.text]}`;
-    const receivers = messages.map((one) => nodeName(one.to) + (one.fate === "lost" ? " (lost)" : "")).join(", ");
-    const others = messages.some((one) => one.text !== first.text) ? ", and others" : "";
-    return `send to ${receivers}: ${TEXT[first.text]}${others}`;
+    const receiver = (one) => nodeName(one.to) + (one.fate === "lost" ? " (lost)" : "");
+    const part = (text) => `to ${messages.filter((one) => one.text === text).map(receiver).join(", ")}: ${TEXT[text]}`;
+    return `send ${[...new Set(messages.map((one) => one.text))].map(part).join("; ")}`;
   }
 
   describeMessage(message) {
