@@ -58,10 +58,10 @@ impl<W: World> Searcher<'_, W> {
     /// Bisects the time before the failure, down to one millisecond. A moment from which few draws pass can be missed;
     /// the result is then an earlier moment.
     fn reseeded(&mut self, plan: &W::Plan, failure: &Failure) -> Option<Branch> {
-        let salts = (self.bound.runs as u64 / 25).clamp(3, 8);
+        let salts = (self.bound.runs as u64 / 25).clamp(4, 8);
         // If no draw passes, half of the time remains for deleting steps.
         let (started, time) = (self.started, self.bound.time / 2);
-        let mut best = self.passing_draw(plan, 0, (1..=2 * salts).take_while(|_| started.elapsed() < time))?;
+        let mut best = self.passing_draw(plan, 0, (1..=salts).take_while(|_| started.elapsed() < time))?;
         let mut failing_ms = failure.at_ms + 1;
         while failing_ms - best.at_ms > 1 && !self.is_incomplete {
             let at_ms = best.at_ms + (failing_ms - best.at_ms) / 2;

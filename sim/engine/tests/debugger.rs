@@ -155,7 +155,7 @@ fn a_step_is_deleted_if_no_reseeded_run_passes_or_can_be_recorded() {
 fn the_search_respects_its_bound_and_reports_that_there_is_no_branch() {
     let few_runs = Bound { runs: 20, ..Bound::QUICK };
     let no_time = Bound { time: Duration::ZERO, ..Bound::QUICK };
-    for (bound, runs) in [(Bound::QUICK, 16 + 3), (few_runs, 5), (no_time, 0)] {
+    for (bound, runs) in [(Bound::QUICK, 8 + 3), (few_runs, 5), (no_time, 0)] {
         let world = OneWrite { bound, ..OneWrite::new(Passes::Never) };
         let data = data(&world.page());
         assert_eq!((outcomes(&data), world.runs.load(Ordering::Relaxed)), (json!(["lost"]), runs));

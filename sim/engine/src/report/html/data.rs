@@ -45,14 +45,16 @@ pub(super) struct RunData<'a> {
     messages: Vec<MessageData>,
     /// Node, description and outcome.
     writes: Vec<(usize, Text, &'static str)>,
-    /// Event, node, and each changed field with its new value.
-    changes: Vec<(Place, usize, Vec<(Text, Option<Text>)>)>,
+    changes: Vec<ChangeData>,
     story: Vec<Value>,
     /// The number of entries that belong to the cluster's startup.
     startup: usize,
     skipped: Option<String>,
     omitted: usize,
 }
+
+/// Event, node, and each changed field with its new value.
+type ChangeData = (Place, usize, Vec<(Text, Option<Text>)>);
 
 /// Sender, receiver, purpose, fate, content, fate in words, and 1 for a duplicate.
 type MessageData = (usize, usize, &'static str, &'static str, Text, Text, u8);
