@@ -86,6 +86,7 @@ pub(crate) fn render(
     comparison: Option<&Comparison<'_>>,
 ) -> String {
     let Page { title, about, replay, weather, history, story } = *page;
+    let title = if title.is_empty() { "Simulated run" } else { title };
     let mut texts = Texts::default();
     let mut runs = vec![RunData::new(history, details, story, &mut texts)];
     let passing = comparison.and_then(|comparison| comparison.passing);

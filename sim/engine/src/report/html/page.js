@@ -168,7 +168,7 @@ function buildHeader() {
   const [run] = runs, { failure, comparison } = data;
   $("verdict").textContent = failure ? "FAILED" : isRecording ? "RECORDED" : "PASSED";
   $("verdict").classList.toggle("failed", failure !== null);
-  $("title").textContent = data.title || "Simulated run";
+  $("title").textContent = data.title;
   $("replay").textContent = data.replay;
   $("copy").hidden = !data.replay;
   const end = when(run.timeAt(run.last)), omitted = run.omitted ? [`the last ${plural(run.omitted, "event")} were not recorded`] : [];
