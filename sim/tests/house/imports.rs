@@ -85,10 +85,11 @@ const TESTBED: Layers = &[
 
 const ENGINE_LAYERS: Layers = &[
     &["cli", "cluster", "testing"],
-    &["explain", "fleet", "hunt"],
-    &["shrink"],
+    &["debugger", "explain", "fleet", "hunt"],
+    &["branch", "shrink"],
     &["world"],
-    &["failure", "faults", "report"],
+    &["report"],
+    &["failure", "faults"],
     &["agenda", "chance", "history", "panics", "span", "text"],
 ];
 
