@@ -6,6 +6,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use symbolon_core::ask::Actor;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::{Line, What};
@@ -81,6 +82,30 @@ async fn two_files_hold_the_latest_lines_and_no_more() {
     let dropped: Vec<usize> = dropped.collect();
     assert_eq!(dropped, (2000 - dropped.len()..2000).collect::<Vec<_>>(), "none is missing before the last");
     world.stop().await;
+}
+
+#[tokio::test]
+async fn changes_of_plain_collections_are_recorded_under_their_own_names() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("record");
+    let recording = Recording::begin(path.clone(), 1_000_000, Arc::new(SystemClock::default()));
+    let cases = [
+        ("put", "scopes/payroll", "set_scope"),
+        ("remove", "scopes/pay/roll", "remove_scope"),
+        ("put", "exchange_rules/payroll", "set_exchange_rule"),
+        ("remove", "trusted_issuers/payroll", "remove_trusted_issuer"),
+        ("edit_group", "scopes/payroll", "edit_group"),
+    ];
+    for (request, subject, _) in cases {
+        recording.noted(&Fact::Changed { actor: Actor::Operator, request, subject: subject.into() });
+    }
+    recording.end().await;
+    let recorded = lines(&path).into_iter().filter_map(|line| match line.what {
+        What::Fact(Fact::Changed { request, .. }) => Some(request),
+        _ => None,
+    });
+    assert_eq!(recorded.collect::<Vec<_>>(), cases.map(|(.., name)| name));
+    assert!(!std::fs::read_to_string(&path).expect("text").contains("roll"));
 }
 
 #[tokio::test]

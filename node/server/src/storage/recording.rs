@@ -8,14 +8,16 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use serde::Serialize;
 use symbolon_core::crdt::Digest;
 use symbolon_core::replica::Fact;
 use symbolon_core::replica::recording::{Head, Line, VERSION, What};
-use symbolon_core::state::View;
+use symbolon_core::state::{Kind, View};
+use symbolon_core::time::Now;
 use tokio::sync::{Notify, watch};
 
 use crate::config::Settings;
@@ -27,17 +29,43 @@ use crate::runtime::shutdown::stopped;
 const QUEUE: usize = 8192;
 /// The clocks of peers are recorded this often.
 const BEAT: Duration = Duration::from_secs(10);
+/// The node reads its clocks this often, to detect pauses and clock steps.
+const PULSE: Duration = Duration::from_millis(250);
+/// A gap of this length between two clock readings is recorded as a pause of the process.
+const MIN_PAUSE_MS: u64 = 1500;
+/// A line is written at once if the wall clock moves by this much relative to the monotonic clock.
+const MIN_STEP_MS: u64 = 250;
 /// Refused frames of unknown senders are recorded at most this often, so that strangers cannot fill the file.
 const STRANGERS_MS: u64 = 1000;
 /// How long a stopping node waits for the last lines of the recording to be written.
 const MAX_END: Duration = Duration::from_secs(1);
 
+/// The recorded names of `put` and `remove` for each plain collection, such as `set_scope` and `remove_scope`.
+static PLAIN_NAMES: LazyLock<BTreeMap<&str, [String; 2]>> = LazyLock::new(|| {
+    let names = |noun: &str| ["set", "remove"].map(|verb| format!("{verb} {noun}").replace([' ', '-'], "_"));
+    Kind::plain().map(|(kind, plain)| (kind.name, names(plain.noun))).collect()
+});
+
+/// A line with the timing fields that tell pauses from clock steps. Readers that do not know them ignore them.
+#[derive(Serialize)]
+struct TimedLine {
+    #[serde(flatten)]
+    line: Line,
+    /// The monotonic clock, which starts again with each process.
+    monotonic_ms: u64,
+    /// How long the process did not run just before this line.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paused_ms: Option<u64>,
+}
+
 /// A running recording of the node's events. It ends at the first file error, and the node keeps running.
 pub struct Recording {
-    lines: SyncSender<Line>,
+    lines: SyncSender<TimedLine>,
     clock: Arc<dyn Clock>,
     /// The digest that was recorded last.
     digest: Mutex<Option<Digest>>,
+    /// The latest clock reading. `None` while the node starts or stops, when gaps between readings are normal.
+    pulse: Mutex<Option<Now>>,
     /// When a frame of an unknown sender was recorded last.
     stranger_ms: AtomicU64,
     is_over: AtomicBool,
@@ -72,14 +100,29 @@ impl Recording {
             tracing::warn!(%problem, "recording is disabled because its thread could not be started");
         }
         let (digest, stranger_ms, is_over) = (Mutex::default(), AtomicU64::new(0), AtomicBool::new(false));
-        Arc::new(Recording { lines, clock, digest, stranger_ms, is_over, written })
+        Arc::new(Recording { lines, clock, digest, pulse: Mutex::default(), stranger_ms, is_over, written })
     }
 
     fn tell(&self, what: What) {
+        self.read_clocks(Some(what));
+    }
+
+    /// Reads the clocks and records `what`. Without `what`, writes a line only after a pause or a clock step.
+    fn read_clocks(&self, what: Option<What>) {
         if self.is_over.load(Ordering::Relaxed) {
             return;
         }
-        let outcome = self.lines.try_send(Line { at: self.clock.now().wall, what });
+        // The lock also keeps the lines in the order of their times.
+        let mut pulse = self.pulse.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = self.clock.now();
+        let before = pulse.as_mut().map_or(now, |before| std::mem::replace(before, now));
+        let elapsed_ms = now.tick.0.saturating_sub(before.tick.0);
+        let paused_ms = (elapsed_ms >= MIN_PAUSE_MS).then_some(elapsed_ms);
+        let is_stepped = now.wall.0.abs_diff(before.wall.0.saturating_add(elapsed_ms)) >= MIN_STEP_MS;
+        let notice = || (paused_ms.is_some() || is_stepped).then(|| What::Clocks(BTreeMap::new()));
+        let Some(what) = what.or_else(notice) else { return };
+        let line = TimedLine { line: Line { at: now.wall, what }, monotonic_ms: now.tick.0, paused_ms };
+        let outcome = self.lines.try_send(line);
         if let Err(problem) = outcome {
             self.is_over.store(true, Ordering::Relaxed);
             if let TrySendError::Full(_) = problem {
@@ -88,16 +131,30 @@ impl Recording {
         }
     }
 
-    /// Records the clocks of peers from time to time, until the node stops.
+    /// Records the clocks of peers, pauses and clock steps, until the node stops.
     pub(crate) async fn keep_measuring(self: Arc<Self>, handle: Handle, mut stop: watch::Receiver<bool>) {
+        tokio::select! {
+            () = stopped(&mut stop) => {}
+            () = self.measure_peers(&handle) => {}
+            () = self.watch_clocks() => {}
+        }
+        *self.pulse.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+
+    async fn measure_peers(&self, handle: &Handle) {
         loop {
-            tokio::select! {
-                () = stopped(&mut stop) => return,
-                () = tokio::time::sleep(BEAT) => {}
-            }
+            tokio::time::sleep(BEAT).await;
             let peers = handle.report().await.map(|stats| stats.peers).unwrap_or_default();
             let clocks = peers.into_iter().filter_map(|(node, peer)| Some((node, peer.clock_offset_ms?)));
             self.tell(What::Clocks(clocks.collect::<BTreeMap<_, _>>()));
+        }
+    }
+
+    async fn watch_clocks(&self) {
+        *self.pulse.lock().unwrap_or_else(PoisonError::into_inner) = Some(self.clock.now());
+        loop {
+            tokio::time::sleep(PULSE).await;
+            self.read_clocks(None);
         }
     }
 
@@ -131,8 +188,19 @@ impl Observer for Recording {
             }
             self.stranger_ms.store(now_ms, Ordering::Relaxed);
         }
-        self.tell(What::Fact(fact.clone()));
+        self.tell(What::Fact(with_collection(fact.clone())));
     }
+}
+
+/// Adds the collection to the name of a `put` or `remove` request. The subject, which names it, is not recorded.
+fn with_collection(mut fact: Fact) -> Fact {
+    if let Fact::Changed { request, subject, .. } = &mut fact
+        && matches!(*request, "put" | "remove")
+        && let Some([set, remove]) = subject.split('/').next().and_then(|collection| PLAIN_NAMES.get(collection))
+    {
+        *request = if *request == "put" { set.as_str() } else { remove.as_str() };
+    }
+    fact
 }
 
 /// The current recording file, and the header with which the next file must begin.
@@ -146,25 +214,26 @@ struct Files<'a> {
 
 impl Files<'_> {
     /// Writes lines until the node has stopped.
-    fn write(path: &Path, max_bytes: u64, lines: &Receiver<Line>) -> io::Result<()> {
+    fn write(path: &Path, max_bytes: u64, lines: &Receiver<TimedLine>) -> io::Result<()> {
         let (file, bytes) = open(path)?;
         let mut files = Files { path, max_bytes, file, bytes, head: None };
         while let Ok(line) = lines.recv() {
             files.put(&line)?;
-            if line.what == What::Stopped {
+            if line.line.what == What::Stopped {
                 break;
             }
         }
         Ok(())
     }
 
-    fn put(&mut self, line: &Line) -> io::Result<()> {
+    fn put(&mut self, timed: &TimedLine) -> io::Result<()> {
+        let line = &timed.line;
         match (&line.what, &mut self.head) {
             (What::Recording(head), known) => *known = Some(Head { goes_on: true, ..head.clone() }),
             (What::Digest(digest), Some(head)) => head.digest.clone_from(digest),
             _ => {}
         }
-        let mut text = serde_json::to_vec(line)?;
+        let mut text = serde_json::to_vec(timed)?;
         text.push(b'\n');
         if self.bytes + text.len() as u64 > self.max_bytes {
             let mut former = OsString::from(self.path);
@@ -172,7 +241,10 @@ impl Files<'_> {
             fs::rename(self.path, former)?;
             (self.file, self.bytes) = open(self.path)?;
             if let (false, Some(head)) = (matches!(line.what, What::Recording(_)), self.head.clone()) {
-                return self.put(&Line { at: line.at, what: What::Recording(head) }).and_then(|()| self.put(line));
+                let line = Line { at: line.at, what: What::Recording(head) };
+                // The header is the first line after the pause, if there was one.
+                self.put(&TimedLine { line, ..*timed })?;
+                return self.put(&TimedLine { line: timed.line.clone(), paused_ms: None, ..*timed });
             }
         }
         self.bytes += text.len() as u64;
