@@ -23,6 +23,7 @@ pub fn overview(history: &History) -> Vec<Sentence> {
     for (place, entry) in history.entries.iter().enumerate() {
         let wanted = match &entry.kind {
             Kind::Up { .. } | Kind::Down | Kind::Cut { .. } | Kind::Mended { .. } => true,
+            Kind::Paused | Kind::Resumed => true,
             Kind::Noted { weight, .. } => *weight == Weight::Alarm,
             _ => false,
         };
