@@ -18,6 +18,8 @@ mod page;
 mod plan_language;
 mod quick;
 mod recording;
+mod recording_live;
+mod recording_scenario;
 mod run_command;
 mod scenario_seeds;
 mod shrinking;

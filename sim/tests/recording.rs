@@ -63,7 +63,7 @@ async fn the_story_of_three_nodes_names_who_was_away_and_when_all_agreed() {
     let (_, killed) = short.split_once("n3: recording ends unexpectedly").expect("it was killed");
     let (_, started) = killed.split_once("n3: up").expect("it was started again");
     assert!(started.contains("n3: down"), "it was stopped: {short}");
-    line(short, &["partition  n1 n2 | n3"]);
+    assert!(!short.contains("partition"), "the crash explains the failed rounds: {short}");
     let parted = line(short, &["n1 n2 | n3  diverged; converged at "]);
     let (_, moment) = parted.split_once("converged at ").expect("it says when");
     let moment = moment.split(',').next().expect("a time");

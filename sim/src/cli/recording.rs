@@ -1,19 +1,25 @@
-//! `symbolon-sim recording`: reports what happened on real nodes, from the files that they recorded.
+//! `symbolon-sim recording`: reports what happened on real nodes, from the files that they recorded, or converts it
+//! into a scenario.
 
 use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
 use symbolon_engine::cli::Misasked;
+use symbolon_engine::fleet::replay_file;
 use symbolon_engine::report::html::{self, Page};
 use symbolon_engine::report::overview::overview;
 use symbolon_engine::report::timeline::{Detail, timeline};
+use symbolon_engine::report::words;
+use time::format_description::well_known::Iso8601;
+use time::{OffsetDateTime, PrimitiveDateTime};
 
 use super::Ended;
-use crate::history::recorded::{self, Recording as File};
-use crate::plan::Span;
+use crate::history::recorded::{Incident, Recording, Window};
+use crate::plan::{Plan, Span};
 use crate::report::{out, remark};
+use crate::simulation::World;
 
 /// The recordings, and how to tell them.
 #[derive(Args)]
@@ -22,9 +28,23 @@ pub struct RecordingOptions {
     /// with a correct clock first.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Shows only the last part of the recording, such as 30m or 2h.
+    /// Uses only the last part of the recording, or of the period up to `--to`, such as 30m or 2h.
     #[arg(long, value_name = "TIME", value_parser = span, default_value = "400d", hide_default_value = true)]
     last: Span,
+    /// Uses only the part from this time on, such as "2026-03-01 16:40". Times without an offset are UTC.
+    #[arg(long, value_name = "DATETIME", value_parser = instant)]
+    from: Option<i64>,
+    /// Uses only the part up to this time.
+    #[arg(long, value_name = "DATETIME", value_parser = instant)]
+    to: Option<i64>,
+    /// Writes a scenario with the same faults and kinds of change to this file, instead of printing the timeline. It
+    /// contains no names.
+    #[arg(long, value_name = "FILE")]
+    scenario: Option<PathBuf>,
+    /// Shortens longer periods without a step in the scenario to this length. The default is 2m, or less if the
+    /// scenario would last more than an hour.
+    #[arg(long, value_name = "TIME", value_parser = span, requires = "scenario")]
+    max_idle: Option<Span>,
     /// Also prints routine events.
     #[arg(long)]
     all: bool,
@@ -37,16 +57,30 @@ fn span(text: &str) -> Result<Span, String> {
     Span::parse(text).ok_or_else(|| "expected a number followed by s, m, h or d, such as 30m".into())
 }
 
+/// Parses an ISO 8601 date and time into Unix milliseconds.
+fn instant(text: &str) -> Result<i64, String> {
+    let text = text.trim().replacen(' ', "T", 1);
+    let parsed = OffsetDateTime::parse(&text, &Iso8601::DEFAULT)
+        .or_else(|_| PrimitiveDateTime::parse(&text, &Iso8601::DEFAULT).map(PrimitiveDateTime::assume_utc));
+    let time = parsed.map_err(|_| "expected a date and a time, such as \"2026-03-01 16:40\"".to_owned())?;
+    Ok(time.unix_timestamp() * 1000 + i64::from(time.millisecond()))
+}
+
 pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
-    let recordings: Result<Vec<File>, String> = arguments.files.iter().map(|path| File::read(path)).collect();
-    let recordings = recordings.map_err(Misasked)?;
+    let recordings = Recording::read_all(&arguments.files).map_err(Misasked)?;
     recordings.iter().flat_map(|one| &one.unread).for_each(|line| remark(line));
-    let history = recorded::history(&recordings, arguments.last.ms());
-    let (clocks, told) = (recorded::clocks(&recordings), overview(&history));
+    let window = Window { from_ms: arguments.from, to_ms: arguments.to, last_ms: Some(arguments.last.ms()) };
+    let incident = Incident::of(&recordings);
+    incident.check(window).map_err(Misasked)?;
+    let history = incident.history(window);
+    let (clocks, told) = (incident.clocks(), overview(&history));
     let title = format!("Recording of {}", history.nodes.join(", "));
     if let Some(file) = &arguments.html {
         let page = Page { title: &title, about: "", replay: "", weather: &clocks, history: &history, story: &told };
         std::fs::write(file, html::page(&page)).with_context(|| file.display().to_string())?;
+    }
+    if let Some(file) = &arguments.scenario {
+        return convert(&incident, window, arguments.max_idle, file);
     }
     let mut out = out();
     writeln!(out, "{title}")?;
@@ -54,5 +88,35 @@ pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
     let detail = if arguments.all { Detail::All } else { Detail::Usual };
     write!(out, "\n{}\nSummary\n", timeline(&history, detail))?;
     told.iter().try_for_each(|sentence| writeln!(out, "  {}", sentence.text))?;
+    Ok(Ended::Well)
+}
+
+/// Writes the scenario, and prints the commands that run it.
+fn convert(incident: &Incident<'_>, window: Window, max_idle: Option<Span>, file: &Path) -> Result<Ended> {
+    let name = file.display().to_string();
+    // `--scenario *.record` would otherwise destroy the first recording.
+    if file.is_file() && Recording::read(file).is_ok() {
+        return Err(Misasked(format!("{name} is a recording; choose another file for the scenario")).into());
+    }
+    let scenario = incident.scenario(window, max_idle.map(Span::ms));
+    let plan = Plan::parse(&name, &scenario.text).map_err(|error| Misasked(error.to_string()))?;
+    std::fs::write(file, &scenario.text).with_context(|| name.clone())?;
+    scenario.notes.iter().for_each(|note| remark(note));
+    let names: Vec<String> = scenario.names.iter().map(|(name, real)| format!("{name} is {real}")).collect();
+    let replay = replay_file(&World::Quick.with(None), file, None);
+    let command = |verb: &str| replay.replacen(" replay ", &format!(" {verb} "), 1);
+    let (mut out, steps) = (out(), plan.acts.len());
+    writeln!(
+        out,
+        "Wrote {name}: {steps} {}, {}",
+        if steps == 1 { "step" } else { "steps" },
+        words::span(plan.until.ms())
+    )?;
+    if scenario.names.iter().any(|(name, real)| name != real) {
+        writeln!(out, "In the scenario, {}.", names.join(", "))?;
+    }
+    writeln!(out, "\nShow its timeline:\n  {}", command("timeline"))?;
+    writeln!(out, "Run it with other seeds:\n  {}", command("fuzz"))?;
+    writeln!(out, "Search for failures in variations of its steps:\n  {}", command("search"))?;
     Ok(Ended::Well)
 }

@@ -1,0 +1,196 @@
+//! Turns an incident into a history, from which the timeline and the HTML report are made.
+
+use std::collections::BTreeMap;
+
+use symbolon_core::replica::Fact;
+use symbolon_core::replica::recording::What;
+use symbolon_engine::report::words;
+
+use super::incident::{Event, Incident, Window};
+use super::outages::{Cause, Outage};
+use crate::history::{History, Kind, MOST, Recorder, Weight};
+
+const DAY_MS: i64 = 86_400_000;
+
+/// A recorded line or an inferred event. Nodes and cuts are indices.
+#[derive(Clone, Copy)]
+enum Moment<'a> {
+    Line(usize, &'a Event<'a>),
+    /// The recording of a node breaks off without a `stopped` line.
+    BreakOff(usize),
+    Paused(usize),
+    Resumed(usize),
+    Cut(usize),
+    Mended(usize),
+}
+
+impl Incident<'_> {
+    /// One line of text for each node but the first, which states how far its clock was from the first node's.
+    pub fn clocks(&self) -> Vec<String> {
+        let has_measured = |node: usize, peer: usize| {
+            let is_peer = |id| self.place(id) == Some(peer);
+            let measures = |what: &What| matches!(what, What::Clocks(clocks) if clocks.keys().copied().any(is_peer));
+            self.events[node].iter().any(|event| measures(&event.line.what))
+        };
+        let line = |node: usize| {
+            let (name, by) = (&self.nodes[node].0, &self.nodes[0].0);
+            let offsets = || self.events[node].iter().map(|event| event.offset_ms);
+            match (offsets().min().unwrap_or(0), offsets().max().unwrap_or(0)) {
+                (0, 0) if has_measured(node, 0) || has_measured(0, node) => {
+                    format!("clock of {name}: no measurable offset from {by}")
+                }
+                (0, 0) => format!("clock of {name}: never compared with {by}; assumed to be correct"),
+                (least, most) => format!("clock of {name}: {least:+} to {most:+} ms relative to {by}"),
+            }
+        };
+        (1..self.events.len()).map(line).collect()
+    }
+
+    /// The history of a window. Nodes without a recording are always shown as down.
+    pub fn history(&self, window: Window) -> History {
+        let (from_ms, to_ms) = self.bounds(window).unwrap_or((self.end_ms, self.end_ms));
+        let mut moments = self.moments();
+        moments.retain(|(at_ms, _)| *at_ms <= to_ms);
+        let wanted = moments.partition_point(|(at_ms, _)| *at_ms < from_ms);
+        // Each moment makes at most three history entries.
+        let first = wanted.max(moments.len().saturating_sub(MOST / 3));
+        let since_ms = moments.get(first).map_or(from_ms, |(at_ms, _)| *at_ms);
+        let (names, ids) = self.nodes.iter().cloned().unzip();
+        let recorder = Recorder::new(names, ids, None);
+        let clocks = vec![0; self.nodes.len()];
+        let mut player = Player { incident: self, recorder, clocks, cuts: BTreeMap::new(), day: None };
+        // Pauses and cuts that began before the window are shown at its start.
+        let mut lasting = BTreeMap::new();
+        for (_, moment) in &moments[..first] {
+            match *moment {
+                Moment::Line(node, event) => player.recorder.holds(node, digest(&event.line.what)),
+                Moment::BreakOff(node) => player.recorder.holds(node, Some(None)),
+                Moment::Paused(node) => drop(lasting.insert((false, node), *moment)),
+                Moment::Resumed(node) => drop(lasting.remove(&(false, node))),
+                Moment::Cut(cut) => drop(lasting.insert((true, cut), *moment)),
+                Moment::Mended(cut) => drop(lasting.remove(&(true, cut))),
+            }
+        }
+        for (at_ms, moment) in lasting.into_values().map(|moment| (since_ms, moment)).chain(moments.split_off(first))
+        {
+            player.recorder.at(at_ms.abs_diff(since_ms));
+            player.begin_day(at_ms);
+            player.play(moment);
+        }
+        History { since_ms: Some(since_ms.unsigned_abs()), left_out: first - wanted, ..player.recorder.finish() }
+    }
+
+    /// The lines of all nodes and the inferred events, in time order.
+    fn moments(&self) -> Vec<(i64, Moment<'_>)> {
+        // At equal times, a node resumes before it writes a line, and writes its line before it fails.
+        let (mut early, mut lines, mut late) = (Vec::new(), Vec::new(), Vec::new());
+        for (node, events) in self.events.iter().enumerate() {
+            lines.extend(events.iter().map(|event| (event.at_ms, Moment::Line(node, event))));
+        }
+        for &Outage { node, cause, from_ms, to_ms } in &self.outages {
+            match cause {
+                Cause::Pause if to_ms > Some(from_ms) => {
+                    late.push((from_ms, Moment::Paused(node)));
+                    early.extend(to_ms.map(|to_ms| (to_ms, Moment::Resumed(node))));
+                }
+                Cause::Pause | Cause::Stop | Cause::DiskFailure => {}
+                _ if to_ms == Some(from_ms) => early.push((from_ms, Moment::BreakOff(node))),
+                _ => late.push((from_ms, Moment::BreakOff(node))),
+            }
+        }
+        for (place, cut) in self.links.cuts.iter().enumerate() {
+            late.push((cut.start_ms(), Moment::Cut(place)));
+            late.extend(cut.to_ms().map(|to_ms| (to_ms, Moment::Mended(place))));
+        }
+        let mut all: Vec<_> = [early, lines, late].into_iter().flatten().collect();
+        all.sort_by_key(|(at_ms, _)| *at_ms);
+        all
+    }
+}
+
+/// The digest of a node's state after a recorded line, or `Some(None)` if the node is down. Most lines have no digest.
+fn digest(what: &What) -> Option<Option<&str>> {
+    match what {
+        What::Recording(head) => Some(Some(&head.digest)),
+        What::Digest(digest) => Some(Some(digest)),
+        What::Stopped => Some(None),
+        What::Fact(_) | What::Clocks(_) => None,
+    }
+}
+
+/// Turns moments into history entries.
+struct Player<'a> {
+    incident: &'a Incident<'a>,
+    recorder: Recorder,
+    /// The offset of each node's clock, as last reported.
+    clocks: Vec<i64>,
+    /// The history's number for each cut that has begun.
+    cuts: BTreeMap<usize, u64>,
+    day: Option<i64>,
+}
+
+impl Player<'_> {
+    fn begin_day(&mut self, at_ms: i64) {
+        if self.day.replace(at_ms / DAY_MS) != self.day {
+            let title = super::utc(at_ms).split(' ').next().unwrap_or_default().to_owned();
+            self.recorder.entry(None, Kind::Scene { title });
+        }
+    }
+
+    fn play(&mut self, moment: Moment<'_>) {
+        match moment {
+            Moment::Line(node, event) => self.line(node, event),
+            Moment::BreakOff(node) if self.recorder.is_up(node) => {
+                self.recorder.holds(node, Some(None));
+                let what = "recording ends unexpectedly".into();
+                self.recorder.entry(Some(node), Kind::Noted { what, weight: Weight::Alarm });
+            }
+            Moment::BreakOff(_) => {}
+            Moment::Paused(node) => self.recorder.entry(Some(node), Kind::Paused),
+            Moment::Resumed(node) => self.recorder.entry(Some(node), Kind::Resumed),
+            Moment::Cut(cut) => {
+                let links = self.incident.links.cuts[cut].links.iter().copied().collect();
+                self.cuts.insert(cut, self.recorder.cut(None, links));
+            }
+            Moment::Mended(cut) => self.recorder.mended(self.cuts.remove(&cut)),
+        }
+    }
+
+    fn line(&mut self, node: usize, event: &Event<'_>) {
+        let what = &event.line.what;
+        if *what == What::Stopped {
+            return self.recorder.down(node);
+        }
+        self.recorder.holds(node, digest(what));
+        match what {
+            What::Recording(head) if !head.goes_on => {
+                let ended = |outage: &&Outage| outage.node == node && outage.to_ms == Some(event.at_ms);
+                let cause = self.incident.outages.iter().find(ended).map(|outage| outage.cause);
+                let kept = !matches!(cause, Some(Cause::LostDatabase | Cause::Restore { .. }));
+                self.recorder.entry(Some(node), Kind::Up { kept });
+            }
+            What::Fact(Fact::PeerLost { name, reason, silent_ms, .. }) => {
+                let why = reason.map_or(String::new(), |reason| format!(" (rejected: {})", reason.name()));
+                self.note(node, format!("{name} is unreachable{why}; no message for {}", words::span(*silent_ms)));
+            }
+            What::Fact(Fact::PeerBack { name, away_ms, .. }) => {
+                self.note(node, format!("{name} is reachable again after {}", words::span(*away_ms)));
+            }
+            // Release 12eaf8d does not record the collection.
+            What::Fact(Fact::Changed { request: request @ ("put" | "remove"), .. }) => {
+                let verb = if *request == "put" { "set" } else { "remove" };
+                let what = format!("{verb} scope, exchange rule or trusted issuer");
+                self.recorder.entry(Some(node), Kind::Changed { what, step: None, routine: false });
+            }
+            What::Fact(fact) => self.recorder.fact(node, fact),
+            What::Recording(_) | What::Digest(_) | What::Clocks(_) | What::Stopped => {}
+        }
+        if std::mem::replace(&mut self.clocks[node], event.offset_ms) != event.offset_ms {
+            self.recorder.clock(node, event.offset_ms, true);
+        }
+    }
+
+    fn note(&mut self, node: usize, what: String) {
+        self.recorder.entry(Some(node), Kind::Noted { what, weight: Weight::News });
+    }
+}
