@@ -76,6 +76,9 @@ impl Opener {
         if matches!(packet.purpose, Purpose::Claim | Purpose::ClaimAnswer) {
             return (carried("code claim", Cargo::Question, [0; 3]), Vec::new());
         }
+        if matches!(packet.purpose, Purpose::Query | Purpose::QueryAnswer) {
+            return (carried("query", Cargo::Question, [0; 3]), Vec::new());
+        }
         match message::decode(&packet.body) {
             Ok(Body::Message(message)) => read(&message),
             Ok(Body::Refusal(_)) => (carried("refusal", Cargo::Question, [0; 3]), Vec::new()),

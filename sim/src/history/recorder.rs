@@ -12,7 +12,9 @@ use symbolon_engine::report::skipped;
 use symbolon_engine::report::timeline::renumber_states;
 
 use super::carried::Spreading;
-use super::{Carried, Entry, Glossary, History, Holding, Item, Kind, Loss, Opener, Place, Subject, names};
+use super::{
+    Carried, Entry, Fate, Glossary, History, Holding, Item, Kind, Loss, Message, Opener, Place, Subject, names,
+};
 use crate::plan::Verb;
 
 mod details;
@@ -27,6 +29,9 @@ pub struct Recorder {
     book: Scribe,
     names: Glossary,
     opener: Option<Opener>,
+    /// Whether a merge is attributed only the items that a message of its peer contained. Otherwise it is attributed
+    /// all new items of its replication channel.
+    matches_senders: bool,
     ids: Vec<NodeId>,
     /// The step of the plan to which current events are attributed.
     step: Option<Place>,
@@ -70,6 +75,7 @@ impl Recorder {
         Recorder {
             book: Scribe::new(nodes),
             names,
+            matches_senders: opener.is_some(),
             opener,
             nodes: ids.iter().map(|_| RecordedNode::default()).collect(),
             ids,
@@ -94,6 +100,11 @@ impl Recorder {
     /// time.
     pub fn be_patient(&mut self, patience_ms: u64) {
         self.patience_ms = patience_ms;
+    }
+
+    /// Records the content of messages, without changing which items the entries of merges are about.
+    pub fn summarize_messages(&mut self, opener: Opener) {
+        self.opener = Some(opener);
     }
 
     /// Gives a random id this name, or a similar one if the name is taken.
@@ -221,8 +232,39 @@ impl Recorder {
 
     /// Records that a byte of a message was altered.
     pub fn corrupt(&mut self, message: Place) {
+        self.set_corrupt(message, true);
+    }
+
+    /// Records whether a message was altered.
+    pub fn set_corrupt(&mut self, message: Place, corrupt: bool) {
         if let Some(message) = self.book.history.messages.get_mut(message) {
-            message.corrupt = true;
+            message.corrupt = corrupt;
+        }
+    }
+
+    /// A recorded message. `None` if the history was full when the message was sent.
+    pub fn message(&self, message: Place) -> Option<&Message> {
+        self.book.history.messages.get(message)
+    }
+
+    /// Records that the receiver rejected a message. This has no effect unless the message has arrived.
+    pub fn refuse(&mut self, message: Place, reason: &'static str) {
+        if let Some(message) = self.book.history.messages.get_mut(message)
+            && let Fate::Arrived { at_ms, after } = message.fate
+        {
+            message.fate = Fate::Refused { at_ms, after, reason };
+        }
+    }
+
+    /// Attributes a rejection to the last of these messages that `from` sent. If the receiver could not identify the
+    /// sender, only a corrupted message qualifies.
+    pub fn refuse_one_of(&mut self, arrived: &[Place], from: Option<NodeId>, reason: &'static str) {
+        let qualifies = |message: &Message| {
+            let is_sender = from.map_or(message.corrupt, |from| self.ids[message.from] == from);
+            is_sender && matches!(message.fate, Fate::Arrived { .. })
+        };
+        if let Some(message) = arrived.iter().rfind(|message| self.message(**message).is_some_and(qualifies)) {
+            self.refuse(*message, reason);
         }
     }
 

@@ -5,7 +5,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 
 use super::Recorder;
-use crate::history::{Fate, Kind, Place, Weight};
+use crate::history::{Kind, Place, Weight};
 
 /// Reasons for not being ready that every node reports while it starts, and that are therefore no news.
 const BEGINNING: &[&str] = &["starting", "no_signing_key", "no_wrapping_key", "catching_up"];
@@ -40,13 +40,7 @@ impl Recorder {
                 let what = format!("receive {entries} {}", plural(*entries, "entry", "entries"));
                 return self.merged(node, *from, what, false, ENTRIES);
             }
-            Fact::Rejected { from, reason } => {
-                self.refuse_arriving(reason.name());
-                // An invalid signature proves no sender to the node, but the testbed knows whose message it was.
-                let arriving = self.arriving.filter(|_| *reason == Reject::BadSignature);
-                let sender = || Some(self.book.history.messages.get(arriving?)?.from);
-                Kind::Refused { from: from.map(|from| self.place(from)).or_else(sender), reason: reason.name() }
-            }
+            Fact::Rejected { from, reason } => self.rejected(*from, *reason),
             Fact::RoundFailed { with, reason } => {
                 Kind::RoundFailed { with: self.place(*with), reason: reason.map(Reject::name) }
             }
@@ -123,7 +117,7 @@ impl Recorder {
         let fresh = std::mem::take(&mut self.nodes[node].fresh);
         let brought = &self.nodes[node].brought;
         let messages = &self.book.history.messages;
-        let blind = self.opener.is_none();
+        let blind = !self.matches_senders;
         let of_peer = |item: &Place| {
             let mut messages = brought.get(item).into_iter().flatten().filter_map(|message| messages.get(*message));
             self.book.history.items[*item].way == way && (blind || messages.any(|message| message.from == from))
@@ -144,13 +138,14 @@ impl Recorder {
         about
     }
 
-    fn refuse_arriving(&mut self, reason: &'static str) {
-        let Some(message) = self.arriving.and_then(|message| self.book.history.messages.get_mut(message)) else {
-            return;
-        };
-        if let Fate::Arrived { at_ms, after } = message.fate {
-            message.fate = Fate::Refused { at_ms, after, reason };
+    fn rejected(&mut self, from: Option<NodeId>, reason: Reject) -> Kind {
+        if let Some(message) = self.arriving {
+            self.refuse(message, reason.name());
         }
+        // An invalid signature proves no sender to the node, but the testbed knows whose message it was.
+        let arriving = self.arriving.filter(|_| reason == Reject::BadSignature);
+        let sender = || Some(self.message(arriving?)?.from);
+        Kind::Refused { from: from.map(|from| self.place(from)).or_else(sender), reason: reason.name() }
     }
 
     fn key_stage(&mut self, node: usize, kid: &str, stage: &str) {
