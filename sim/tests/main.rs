@@ -24,5 +24,6 @@ mod run_command;
 mod scenario_seeds;
 mod shrinking;
 mod tour;
+mod turmoil_messages;
 mod whole;
 mod workloads;

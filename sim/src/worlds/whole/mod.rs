@@ -4,6 +4,7 @@
 
 mod answers;
 mod caller;
+mod capture;
 mod clock;
 mod crypto;
 mod desk;
@@ -16,6 +17,7 @@ mod keyring;
 mod ldap;
 mod lies;
 mod liveness;
+mod messages;
 mod network;
 mod outside;
 mod place;

@@ -13,6 +13,7 @@ use symbolon_server::pki::tls;
 use symbolon_server::runtime::ports::{Net, NetFault, Outgoing, Payload, Pending};
 use turmoil::net::TcpListener;
 
+use super::capture::{self, ExchangeId, Outcome, Traffic};
 use super::clock::true_ms;
 use super::place::Place;
 use super::record::Seen;
@@ -80,10 +81,13 @@ impl Net for WeatheredNet {
             place.record.add(at_ms, place.index, Seen::Sent(bytes_of(&request).to_vec()));
             weather.hear(bytes_of(&request));
             let fate = weather.fate(place.index, &request, at_ms);
+            let id = capture::next_exchange();
+            capture::emit(|| Traffic::Requested { id, link: fate.link, frame: bytes_of(&request).to_vec() });
             let way = way(&place, &request);
             let patience = request.timeout;
-            let outcome = tokio::time::timeout(patience, through(fate, &weather, &inner, request)).await;
+            let outcome = tokio::time::timeout(patience, through(id, fate, &weather, &inner, request)).await;
             let outcome = outcome.unwrap_or_else(|_| Err(fault("the request timed out")));
+            capture_end(id, &outcome, fate.damage_reply.alters(), at_ms, patience);
             match &outcome {
                 Ok(reply) => {
                     place.record.add(true_ms(), place.index, Seen::Returned(reply.clone()));
@@ -115,6 +119,7 @@ fn way(place: &Place, request: &Outgoing) -> Option<Way> {
 }
 
 async fn through(
+    id: ExchangeId,
     fate: ExchangeFate,
     weather: &NetworkFaults,
     inner: &Arc<dyn Net>,
@@ -125,7 +130,10 @@ async fn through(
         let (inner, again) = (inner.clone(), request.clone());
         tokio::spawn(async move {
             tokio::time::sleep(Duration::from_millis(late_ms)).await;
-            inner.exchange(again).await
+            let (copy, at_ms, patience) = (capture::next_exchange(), true_ms(), again.timeout);
+            capture::emit(|| Traffic::Duplicated { id: copy, of: id });
+            capture::emit(|| Traffic::Dispatched { id: copy, frame: bytes_of(&again).to_vec(), corrupt: false });
+            capture_end(copy, &inner.exchange(again).await, false, at_ms, patience);
         });
     }
     if fate.slow_ms > 0 {
@@ -133,14 +141,15 @@ async fn through(
     }
     unclogged(weather, (from, to)).await;
     if fate.request_lost {
-        return vanish(fate.silent).await;
+        return vanish(id, fate.silent).await;
     }
     let (Payload::Body(frame) | Payload::Header(frame)) = &mut request.payload;
     fate.damage_request.apply(frame);
+    capture::emit(|| Traffic::Dispatched { id, frame: frame.clone(), corrupt: fate.damage_request.alters() });
     let mut reply = inner.exchange(request).await?;
     unclogged(weather, (to, from)).await;
     if fate.reply_lost {
-        return vanish(fate.silent).await;
+        return vanish(id, fate.silent).await;
     }
     fate.damage_reply.apply(&mut reply);
     Ok(reply)
@@ -153,7 +162,22 @@ pub(super) async fn unclogged(weather: &NetworkFaults, link: (usize, usize)) {
     }
 }
 
-async fn vanish(silently: bool) -> Result<Vec<u8>, NetFault> {
+/// Captures the result of an exchange that began at `begun_ms`. `corrupt` is true if its reply was altered.
+fn capture_end(id: ExchangeId, result: &Result<Vec<u8>, NetFault>, corrupt: bool, begun_ms: u64, timeout: Duration) {
+    capture::emit(|| {
+        let outcome = match result {
+            Ok(_) => Outcome::Replied { corrupt },
+            Err(NetFault { status: Some(_), reason, .. }) => Outcome::Refused(*reason),
+            Err(NetFault { reason: Some(reason), .. }) => Outcome::ReplyRefused(*reason),
+            Err(_) if Duration::from_millis(true_ms() - begun_ms) >= timeout => Outcome::Dropped,
+            Err(_) => Outcome::Disconnected,
+        };
+        Traffic::Finished { id, outcome }
+    });
+}
+
+async fn vanish(id: ExchangeId, silently: bool) -> Result<Vec<u8>, NetFault> {
+    capture::emit(|| Traffic::Finished { id, outcome: Outcome::Dropped });
     if silently {
         std::future::pending::<()>().await;
     }

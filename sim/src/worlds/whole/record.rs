@@ -7,6 +7,7 @@ use symbolon_core::replica::{Fact, Row};
 use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 
+use super::capture::Traffic;
 use crate::checks::{Continuity, Way};
 use crate::history::WriteOutcome;
 use crate::worlds::Step;
@@ -35,6 +36,8 @@ pub(super) enum Seen {
     // The node notified an app that a session has ended.
     Told { app: String, token: String },
     Secrets(Vec<[u8; 32]>),
+    // Captured only if the run has a history.
+    Traffic(Traffic),
 }
 
 pub(super) struct Entry {
@@ -74,7 +77,7 @@ impl Record {
             Seen::Told { app, .. } => inner.tell(at_ms, node, app.as_bytes()),
             Seen::Booted { .. } | Seen::Wrote(_) | Seen::Landed(_) | Seen::Published { .. } => {}
             Seen::Secrets(_) | Seen::LetIn { .. } => {}
-            Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) => {}
+            Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) | Seen::Traffic(_) => {}
         }
         inner.unseen.push(Entry { at_ms, node, what });
     }

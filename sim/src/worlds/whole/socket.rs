@@ -15,6 +15,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::ToSocketAddrs;
 use turmoil::net::{TcpListener, TcpStream};
 
+use super::capture::{self, StreamId, Traffic};
+
 /// A stream, or `None` once a crash has closed it.
 type Slot = Mutex<Option<TcpStream>>;
 /// A host, and the number of one of its connections.
@@ -43,6 +45,8 @@ pub(super) fn close_in_order(crash: impl FnOnce()) {
 /// One end of a connection.
 pub(super) struct Socket {
     key: Key,
+    /// The direction in which this end writes.
+    outgoing: StreamId,
     slot: Arc<Slot>,
 }
 
@@ -53,7 +57,9 @@ impl Socket {
 
     pub(super) async fn accept(listener: &TcpListener) -> io::Result<(Socket, SocketAddr)> {
         let (stream, peer) = listener.accept().await?;
-        Ok((Socket::new(stream)?, peer))
+        let socket = Socket::new(stream)?;
+        capture::emit(|| Traffic::Accepted(socket.outgoing));
+        Ok((socket, peer))
     }
 
     pub(super) fn peer_addr(&self) -> io::Result<SocketAddr> {
@@ -61,10 +67,11 @@ impl Socket {
     }
 
     fn new(stream: TcpStream) -> io::Result<Socket> {
-        let key = (stream.local_addr()?.ip(), OPENED.replace(OPENED.get() + 1));
+        let outgoing = (stream.local_addr()?, stream.peer_addr()?);
+        let key = (outgoing.0.ip(), OPENED.replace(OPENED.get() + 1));
         let slot = Arc::new(Mutex::new(Some(stream)));
         OPEN.with_borrow_mut(|open| open.insert(key, Arc::downgrade(&slot)));
-        Ok(Socket { key, slot })
+        Ok(Socket { key, outgoing, slot })
     }
 
     fn poll<T>(&self, poll: impl FnOnce(Pin<&mut TcpStream>) -> Poll<io::Result<T>>) -> Poll<io::Result<T>> {
@@ -90,13 +97,22 @@ impl Drop for Socket {
 
 impl AsyncRead for Socket {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.poll(|stream| stream.poll_read(context, buffer))
+        let before = buffer.filled().len();
+        let outcome = self.poll(|stream| stream.poll_read(context, buffer));
+        if let count @ 1.. = buffer.filled().len() - before {
+            capture::emit(|| Traffic::Read((self.outgoing.1, self.outgoing.0), count));
+        }
+        outcome
     }
 }
 
 impl AsyncWrite for Socket {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.poll(|stream| stream.poll_write(context, bytes))
+        let outcome = self.poll(|stream| stream.poll_write(context, bytes));
+        if let Poll::Ready(Ok(count)) = outcome {
+            capture::emit(|| Traffic::Written(self.outgoing, bytes[..count].to_vec()));
+        }
+        outcome
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -137,6 +137,10 @@ impl NetworkFaults {
 }
 
 impl Damage {
+    pub(super) fn alters(&self) -> bool {
+        self.flipped.is_some() || self.cut_off.is_some()
+    }
+
     pub(super) fn apply(&self, frame: &mut Vec<u8>) {
         if let Some(chance) = self.flipped {
             flip(frame, chance);

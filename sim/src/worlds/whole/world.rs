@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use symbolon_core::admin::PeerInfo;
+use symbolon_core::envelope::Cms;
 use symbolon_core::testkit::{self, pins};
 use symbolon_engine::faults::{LinkFaults, Pause};
 use symbolon_engine::{RunMode, panics};
@@ -14,18 +15,20 @@ use turmoil::Sim;
 
 use super::answers::{Inbox, Uptime};
 use super::caller::HttpCaller;
+use super::capture::{self, Traffic};
 use super::clock::SKIPPED_MS;
 use super::desk::{self, DESK, Desk};
 use super::gateway::Errands;
 use super::host;
 use super::lies::LieReplies as Said;
 use super::liveness::Liveness;
+use super::messages::MessageTracker;
 use super::place::Place;
 use super::record::{Entry, Record, Seen};
 use super::sessions::Register;
 use super::weather::NetworkFaults;
 use crate::checks::{Continuity, Moment, Observation, Way};
-use crate::history::Recorder;
+use crate::history::{Opener, Recorder};
 use crate::model::Batch;
 use crate::plan::{Plan, Start};
 use crate::worlds::nodes::{FaultEnd, Nodes};
@@ -60,6 +63,7 @@ pub(super) struct WholeWorld {
     pub weather: Arc<NetworkFaults>,
     pub register: Arc<Register>,
     pub record: Arc<Record>,
+    messages: MessageTracker,
     pub desk: Desk,
     pub callers: Vec<HttpCaller>,
     pub answers: Inbox,
@@ -96,6 +100,7 @@ impl WholeWorld {
     /// The world may have a planted bug. With `RunMode::WithHistory`, it keeps the steps of its trace as well as a history.
     pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: RunMode) -> WholeWorld {
         SKIPPED_MS.set(0);
+        capture::begin(None);
         // Discards a panic of an earlier run on this thread.
         panics::take();
         let reseed = if let RunMode::Reseeded(reseed) = how { Some(reseed) } else { None };
@@ -122,6 +127,7 @@ impl WholeWorld {
             weather,
             register,
             record,
+            messages: MessageTracker::default(),
             desk,
             callers: plan.nodes.iter().enumerate().map(caller).collect(),
             liveness,
@@ -154,6 +160,10 @@ impl WholeWorld {
         let ids = self.places.iter().map(|place| place.keys().node()).collect();
         let mut recorder = Recorder::new(self.run.plan.nodes.clone(), ids, None);
         recorder.be_patient(CALL_MS);
+        let keys: Vec<_> = self.places.iter().map(|place| place.keys()).collect();
+        recorder.summarize_messages(Opener::new(Arc::new(Cms), &self.places[0].crypto, &keys));
+        self.messages = MessageTracker::new(self.places.iter().map(|place| self.sim.lookup(place.name())).collect());
+        capture::begin(Some(&self.record));
         self.run.recorder = Some(Box::new(recorder));
     }
 
@@ -242,12 +252,18 @@ impl WholeWorld {
 
     fn see_news(&mut self) {
         for Entry { at_ms, node, what } in self.record.take() {
-            self.told(|recorder| told(recorder, at_ms, node, &what));
+            if let Some(recorder) = self.run.recorder.as_deref_mut() {
+                told(recorder, at_ms, node, &what);
+                self.messages.observe(recorder, at_ms, node, &what);
+            }
+            if matches!(what, Seen::Traffic(_)) {
+                continue;
+            }
             self.liveness.observe(at_ms, node, &what);
             let observation = match &what {
                 Seen::Booted { view, disk } => Observation::Booted { view, disk: *disk },
                 Seen::Ended => Observation::Ended,
-                Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) => continue,
+                Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) | Seen::Traffic(_) => continue,
                 Seen::Wrote(rows) => {
                     let place = &self.places[node];
                     Observation::Wrote(Batch::new(rows, &place.keys(), &place.crypto))
@@ -295,6 +311,9 @@ impl WholeWorld {
                 let before = self.links.insert((one, other), wanted).unwrap_or_default();
                 if before == wanted {
                     continue;
+                }
+                for (link, is_cut) in [((one, other), wanted[1]), ((other, one), wanted[2])] {
+                    capture::emit_at(self.at_ms, Traffic::LinkChanged { link, is_cut });
                 }
                 let (one, other) = (self.places[one].name(), self.places[other].name());
                 match before[0] {
@@ -359,7 +378,7 @@ fn settle(
     sim.host(name, move || host::live(place.clone(), weather.clone(), peers.clone(), planted));
 }
 
-/// Records what happened at a node in the history. This world does not see which node sent which message to whom.
+/// Records what happened at a node in the history. [`MessageTracker`] records the messages.
 fn told(recorder: &mut Recorder, at_ms: u64, node: usize, what: &Seen) {
     recorder.at(at_ms);
     match what {
