@@ -26,5 +26,6 @@ mod run_command;
 mod scenario_seeds;
 mod shrinking;
 mod tour;
+mod turmoil_messages;
 mod whole;
 mod workloads;
