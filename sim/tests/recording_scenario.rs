@@ -304,15 +304,51 @@ fn a_partition_begins_after_the_last_merge_and_before_the_change_that_it_blocked
     let dir = tempfile::tempdir().expect("a directory");
     let changes = &[(16, 0, "set_scope"), (19, 0, "create_client")];
     let files = Cluster { faults: &[(Cause::Isolate, 2, 18, 60)], changes, ..QUIET }.write(dir.path());
-    let merged = json!({ "merged": { "from": id(0), "cells": 1, "full": false } });
-    let merged = json!({ "at_ms": NOON_MS + 16_010, "monotonic_ms": 16_010, "fact": merged }).to_string();
-    let text = fs::read_to_string(&files[2]).expect("text");
-    let mut lines: Vec<&str> = text.lines().chain([&*merged]).collect();
-    lines.sort_by_key(|line| serde_json::from_str::<Value>(line).expect("JSON")["at_ms"].as_i64());
-    fs::write(&files[2], lines.join("\n")).expect("the directory is writable");
+    insert(&files[2], 16_010, &json!({ "merged": { "from": id(0), "cells": 1, "full": false } }));
     let (plan, _) = convert(&files, Window::default());
     let keys: Vec<&str> = plan.steps().map(|step| step.verb.key()).collect();
     assert_eq!(keys, ["define-scope", "partition", "create-client"]);
+}
+
+/// Inserts a fact into a recording of a process that started at second 0.
+fn insert(file: &Path, at_ms: i64, fact: &Value) {
+    let line = json!({ "at_ms": NOON_MS + at_ms, "monotonic_ms": at_ms, "fact": fact }).to_string();
+    let text = fs::read_to_string(file).expect("text");
+    let mut lines: Vec<&str> = text.lines().chain([&*line]).collect();
+    lines.sort_by_key(|line| serde_json::from_str::<Value>(line).expect("JSON")["at_ms"].as_i64());
+    fs::write(file, lines.join("\n")).expect("the directory is writable");
+}
+
+#[test]
+fn a_node_that_starts_late_had_an_outage_unless_it_has_just_joined() {
+    for (has_joined, recorded, expected) in [(false, 3, 1), (false, 2, 1), (true, 3, 0), (true, 2, 0)] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let files = Cluster { faults: &[(Cause::Crash, 2, -1, 8)], ..QUIET }.write(dir.path());
+        for file in files[..2].iter().filter(|_| has_joined) {
+            // The fact follows the header, and precedes the first failed round.
+            let joined = json!({ "at_ms": NOON_MS, "monotonic_ms": 0, "fact": { "joined": { "node": id(2) } } });
+            let text = fs::read_to_string(file).expect("text").replacen('\n', &format!("\n{joined}\n"), 1);
+            fs::write(file, text).expect("the directory is writable");
+        }
+        let (plan, scenario) = convert(&files[..recorded], Window::default());
+        assert_eq!(plan.acts.len(), expected, "{}", scenario.text);
+    }
+}
+
+#[test]
+fn two_failed_rounds_are_no_partition_if_changes_crossed_in_both_directions_between_them() {
+    for (receivers, expected) in [(&[][..], 2), (&[0], 1), (&[0, 1], 0)] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let files = QUIET.write(dir.path());
+        for at_ms in [21_000, 55_000] {
+            insert(&files[0], at_ms, &json!({ "round_failed": { "with": id(1), "reason": null } }));
+        }
+        for &node in receivers {
+            insert(&files[node], 33_000, &json!({ "merged": { "from": id(1 - node), "cells": 1, "full": false } }));
+        }
+        let (plan, scenario) = convert(&files, Window::default());
+        assert_eq!(plan.acts.len(), expected, "{}", scenario.text);
+    }
 }
 
 #[test]
@@ -397,8 +433,19 @@ fn the_command_writes_a_window_and_prints_commands_that_work() {
     assert_eq!(steps(&Plan::parse("out.toml", &text).expect("the scenario is valid")), ["0 n3 kill for 10s"]);
     let fuzz = out.lines().find_map(|line| line.strip_prefix("  symbolon-sim fuzz ")).expect("it is suggested");
     assert_eq!(run(&format!("fuzz {fuzz} --seeds 0..2")).0, Some(0));
-    for options in ["--from 2027-01-01T00:00", "--to yesterday", "--max-idle 1m", "--scenario 0.record"] {
+    for options in ["--from 2027-01-01T00:00", "--to yesterday", "--max-idle 1m"] {
         assert_eq!(record(options).0, Some(2), "{options}");
+    }
+    // No output overwrites an input, which a shell wildcard after the option would do.
+    for (command, input) in [
+        ("recording --scenario 0.record 1.record 2.record", "0.record"),
+        ("recording --html 0.record 1.record 2.record", "0.record"),
+        ("replay out.toml --html ./out.toml", "out.toml"),
+        ("history out.toml --out ./out.toml", "out.toml"),
+    ] {
+        let read = || fs::read(dir.path().join(input)).expect("the file exists");
+        let (before, (code, _, errors)) = (read(), run(command));
+        assert!(code == Some(2) && errors.contains(input) && read() == before, "{command}: {errors}");
     }
     let (_, out, _) = record("--last 20s");
     assert!(out.contains(": paused") && out.contains(": resumed") && !out.contains("partition"), "{out}");

@@ -21,27 +21,27 @@ use crate::plan::{Plan, Span};
 use crate::report::{out, remark};
 use crate::simulation::World;
 
-/// The recordings, and how to tell them.
+/// The recordings, and how to report them.
 #[derive(Args)]
 pub struct RecordingOptions {
     /// The recording of each node (its `record.file` option). All times use the first node's clock, so list a node
     /// with a correct clock first.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Uses only the last part of the recording, or of the period up to `--to`, such as 30m or 2h.
+    /// Selects a period of this length, such as 30m or 2h, that ends with the recordings or at `--to`.
     #[arg(long, value_name = "TIME", value_parser = span, default_value = "400d", hide_default_value = true)]
     last: Span,
-    /// Uses only the part from this time on, such as "2026-03-01 16:40". Times without an offset are UTC.
+    /// The start of the period, such as "2026-03-01 16:40". Times without an offset are UTC.
     #[arg(long, value_name = "DATETIME", value_parser = instant)]
     from: Option<i64>,
-    /// Uses only the part up to this time.
+    /// The end of the period.
     #[arg(long, value_name = "DATETIME", value_parser = instant)]
     to: Option<i64>,
-    /// Writes a scenario with the same faults and kinds of change to this file, instead of printing the timeline. It
-    /// contains no names.
+    /// Writes a scenario with the same faults and kinds of change to this file, instead of printing the timeline. All
+    /// names in it are placeholders.
     #[arg(long, value_name = "FILE")]
     scenario: Option<PathBuf>,
-    /// Shortens longer periods without a step in the scenario to this length. The default is 2m, or less if the
+    /// The longest idle period in the scenario; longer ones are shortened. The default is 2m, or less if the
     /// scenario would last more than an hour.
     #[arg(long, value_name = "TIME", value_parser = span, requires = "scenario")]
     max_idle: Option<Span>,
@@ -67,6 +67,15 @@ fn instant(text: &str) -> Result<i64, String> {
 }
 
 pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
+    // `--html *.record` would otherwise destroy the first recording.
+    for (option, file) in [("--html", &arguments.html), ("--scenario", &arguments.scenario)] {
+        if let Some(file) = file.as_ref().filter(|file| file.is_file() && Recording::read(file).is_ok()) {
+            let name = file.display();
+            return Err(
+                Misasked(format!("{option} would overwrite the recording {name}; choose another file")).into()
+            );
+        }
+    }
     let recordings = Recording::read_all(&arguments.files).map_err(Misasked)?;
     recordings.iter().flat_map(|one| &one.unread).for_each(|line| remark(line));
     let window = Window { from_ms: arguments.from, to_ms: arguments.to, last_ms: Some(arguments.last.ms()) };
@@ -94,10 +103,6 @@ pub(super) fn recording(arguments: &RecordingOptions) -> Result<Ended> {
 /// Writes the scenario, and prints the commands that run it.
 fn convert(incident: &Incident<'_>, window: Window, max_idle: Option<Span>, file: &Path) -> Result<Ended> {
     let name = file.display().to_string();
-    // `--scenario *.record` would otherwise destroy the first recording.
-    if file.is_file() && Recording::read(file).is_ok() {
-        return Err(Misasked(format!("{name} is a recording; choose another file for the scenario")).into());
-    }
     let scenario = incident.scenario(window, max_idle.map(Span::ms));
     let plan = Plan::parse(&name, &scenario.text).map_err(|error| Misasked(error.to_string()))?;
     std::fs::write(file, &scenario.text).with_context(|| name.clone())?;

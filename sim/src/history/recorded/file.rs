@@ -145,6 +145,6 @@ fn check_version(text: &str) -> Result<(), String> {
     match version() {
         Some(version) if version == u64::from(VERSION) => Ok(()),
         Some(version) => Err(format!("unsupported recording format {version}; this version reads format {VERSION}")),
-        None => Err("not a node recording; expected the file set in `record.file`, from its first line".into()),
+        None => Err("not a node recording; expected a complete copy of the file set in `record.file`".into()),
     }
 }

@@ -12,6 +12,9 @@ use super::links::{self, Links};
 use super::outages::{self, Outage};
 use crate::plan::MAX_NODES;
 
+/// A new member is admitted before it listens for connections. It is expected to listen within this time.
+const JOIN_MS: i64 = 30_000;
+
 /// A line with its corrected time. All times in an incident are Unix milliseconds by the first node's initial clock.
 pub(super) struct Event<'a> {
     pub at_ms: i64,
@@ -70,6 +73,28 @@ impl<'a> Incident<'a> {
         self.events.iter().enumerate().flat_map(|(node, events)| {
             events.iter().filter_map(move |event| Some((event.at_ms, node, event.line.fact()?)))
         })
+    }
+
+    /// Like [`Incident::facts`], but without the rounds that failed because a new member was still starting.
+    pub(super) fn facts_without_join_failures(&self) -> impl Iterator<Item = (i64, usize, &'a Fact)> + '_ {
+        let mut joined_ms = BTreeMap::new();
+        self.facts().filter(move |&(at_ms, node, fact)| {
+            match fact {
+                Fact::Joined { node: peer } => drop(joined_ms.insert((node, *peer), at_ms)),
+                Fact::Merged { from, .. } | Fact::Learned { from, .. } => drop(joined_ms.remove(&(node, *from))),
+                Fact::RoundFailed { with, .. } => {
+                    let is_new = joined_ms.get(&(node, *with)).is_some_and(|joined_ms| at_ms - joined_ms <= JOIN_MS);
+                    return !is_new || self.place(*with).is_some_and(|peer| self.has_begun(peer, at_ms));
+                }
+                _ => {}
+            }
+            true
+        })
+    }
+
+    /// Whether the node has a recording that begins at or before this time.
+    pub(super) fn has_begun(&self, node: usize, at_ms: i64) -> bool {
+        self.events.get(node).and_then(|events| events.first()).is_some_and(|first| first.at_ms <= at_ms)
     }
 
     /// The first and last time of a window, or `None` if it is outside the recordings.

@@ -73,6 +73,8 @@ struct Side {
     /// Whether a message arrived since the episode began, and whether a round failed after that.
     has_heard: bool,
     hears: bool,
+    /// Whether a message arrived after the episode's latest failed round.
+    has_recovered: bool,
 }
 
 /// A period in which rounds between two nodes failed.
@@ -151,7 +153,7 @@ fn signs(incident: &Incident<'_>) -> BTreeMap<[usize; 2], Vec<(i64, usize, Sign)
     let is_silence = |reason: &Option<Reject>| matches!(reason, None | Some(Reject::Unavailable));
     // A reply that this node rejects is recorded as a rejection, followed by a failed round.
     let mut rejected = None;
-    for (at_ms, node, fact) in incident.facts() {
+    for (at_ms, node, fact) in incident.facts_without_join_failures() {
         let (peer, sign) = match fact {
             Fact::Rejected { from, .. } => {
                 rejected = from.map(|from| (node, from, at_ms));
@@ -219,11 +221,18 @@ fn episodes(signs: &[(i64, usize, Sign)]) -> Vec<(Episode, End)> {
                 own.failures += 1;
                 own.late_failures += usize::from(is_lost);
                 episode.last_failure_ms = at_ms;
-                episode.sides.iter_mut().for_each(|side| side.hears |= side.has_heard);
+                for side in &mut episode.sides {
+                    (side.hears, side.has_recovered) = (side.hears || side.has_heard, false);
+                }
             }
             Sign::Lost => (own.has_lost, own.still_misses) = (true, true),
             Sign::Started => own.still_misses = false,
-            Sign::Heard if !own.has_lost => own.has_heard = true,
+            Sign::Heard if !own.has_lost => {
+                (own.has_heard, own.has_recovered) = (true, true);
+                // Both directions work, so a later failure is a separate event.
+                let is_over = |episode: &mut Episode| episode.sides.iter().all(|side| side.has_recovered);
+                found.extend(open.take_if(is_over).map(|episode| (episode, End::Unknown)));
+            }
             Sign::Heard | Sign::Back => {
                 healed_ms = Some(at_ms);
                 found.extend(open.take().map(|episode| (episode, End::Contact(at_ms))));

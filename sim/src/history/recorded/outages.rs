@@ -142,7 +142,7 @@ impl Witnesses {
     fn of(incident: &Incident<'_>, node: usize) -> Witnesses {
         let (mut heard_ms, mut failed_ms) = (Vec::new(), Vec::new());
         let is_node = |id| incident.place(id) == Some(node);
-        for (at_ms, _, fact) in incident.facts() {
+        for (at_ms, _, fact) in incident.facts_without_join_failures() {
             match fact {
                 Fact::Merged { from, .. } | Fact::Learned { from, .. } if is_node(*from) => heard_ms.push(at_ms),
                 Fact::RoundFailed { with, .. } if is_node(*with) => failed_ms.push(at_ms),

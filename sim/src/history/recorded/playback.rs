@@ -118,6 +118,24 @@ fn digest(what: &What) -> Option<Option<&str>> {
     }
 }
 
+/// The title of a change whose recorded name does not explain it.
+fn title(fact: &Fact) -> Option<&'static str> {
+    let Fact::Changed { request, .. } = fact else { return None };
+    Some(match *request {
+        // Release 12eaf8d does not record the collection.
+        "put" => "set scope, exchange rule or trusted issuer",
+        "remove" => "remove scope, exchange rule or trusted issuer",
+        "token" => "token request",
+        "revoke" => "revoke token",
+        "set_disabled" => "disable or enable user",
+        "set_denial" => "deny or allow a user's access to an app",
+        "take_back_access" => "revoke consent",
+        "allow_app" => "grant consent",
+        "end_everything" => "revoke all sessions and tokens",
+        _ => return None,
+    })
+}
+
 /// Turns moments into history entries.
 struct Player<'a> {
     incident: &'a Incident<'a>,
@@ -176,13 +194,12 @@ impl Player<'_> {
             What::Fact(Fact::PeerBack { name, away_ms, .. }) => {
                 self.note(node, format!("{name} is reachable again after {}", words::span(*away_ms)));
             }
-            // Release 12eaf8d does not record the collection.
-            What::Fact(Fact::Changed { request: request @ ("put" | "remove"), .. }) => {
-                let verb = if *request == "put" { "set" } else { "remove" };
-                let what = format!("{verb} scope, exchange rule or trusted issuer");
-                self.recorder.entry(Some(node), Kind::Changed { what, step: None, routine: false });
-            }
-            What::Fact(fact) => self.recorder.fact(node, fact),
+            What::Fact(fact) => match title(fact) {
+                Some(what) => {
+                    self.recorder.entry(Some(node), Kind::Changed { what: what.into(), step: None, routine: false });
+                }
+                None => self.recorder.fact(node, fact),
+            },
             What::Recording(_) | What::Digest(_) | What::Clocks(_) | What::Stopped => {}
         }
         if std::mem::replace(&mut self.clocks[node], event.offset_ms) != event.offset_ms {

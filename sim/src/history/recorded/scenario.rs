@@ -108,7 +108,7 @@ impl Converter<'_> {
             return None;
         }
         let length =
-            to_ms.map_or("not ended when the recordings end".into(), |to_ms| words::span(to_ms.abs_diff(from_ms)));
+            to_ms.map_or("until the end of the recordings".into(), |to_ms| words::span(to_ms.abs_diff(from_ms)));
         let (comment, to_ms) =
             (format!("{}: {what}, {length}", utc(from_ms)), to_ms.filter(|to_ms| *to_ms <= self.to_ms));
         Some(Step { at_ms: from_ms.max(self.from_ms), to_ms, comment, ..Step::default() })
@@ -137,6 +137,9 @@ impl Converter<'_> {
     fn outage(&mut self, outage: &Outage) {
         let backup = format!("backup-{}", self.steps.len() + 1);
         let (what, action) = match outage.cause {
+            Cause::Crash if !self.incident.has_begun(outage.node, outage.from_ms) => {
+                ("outage of unknown cause before the node's recording begins", "kill = true".into())
+            }
             Cause::Crash => ("crash", "kill = true".into()),
             Cause::Stop => ("shutdown", "stop = true".into()),
             Cause::Pause => ("pause", "pause = true".into()),
@@ -146,7 +149,8 @@ impl Converter<'_> {
             Cause::Restore { .. } => ("database replaced by a copy", format!("restore-backup = \"{backup}\"")),
             Cause::Unrecorded => {
                 let (name, time) = (name(outage.node), utc(outage.from_ms));
-                let note = format!("{name} has no recording after {time}; no peer missed it, so it keeps running");
+                let note =
+                    format!("{name} has no recording after {time}; no peer failed to reach it, so it stays up");
                 return self.notes.extend((outage.from_ms < self.to_ms).then_some(note));
             }
         };
@@ -158,7 +162,7 @@ impl Converter<'_> {
         match outage.cause {
             Cause::Restore { made_ms, .. } => {
                 if made_ms < self.from_ms {
-                    self.notes.push(format!("{backup} is older than the converted period, and is made at its start"));
+                    self.notes.push(format!("{backup} predates the converted period, so it is created at the start"));
                 }
                 let at_ms = made_ms.clamp(self.from_ms, step.at_ms);
                 self.steps.push(Step { at_ms, nudge_ms: -1, action: format!("backup = \"{backup}\""), ..helper });
@@ -255,8 +259,7 @@ impl Converter<'_> {
             self.notes.push(format!("not converted: pin_peer ({pins}), because all nodes are peers from the start"));
         }
         for (request, count) in unknown {
-            self.notes
-                .push(format!("not converted: {request} ({count}), because no scenario action corresponds to it"));
+            self.notes.push(format!("not converted: changes of type {request} ({count})"));
         }
         if changes.len() > MAX_CHANGES {
             let edges = self.steps.iter().flat_map(|step| [Some(step.at_ms), step.to_ms]).flatten();
@@ -325,12 +328,9 @@ impl Converter<'_> {
         let faults: Vec<_> = self.steps.iter().filter_map(|step| Some((step.at_ms, step.to_ms?))).collect();
         let schedule = Schedule::new(times.chain([self.from_ms, self.to_ms]).collect(), &faults, max_idle_ms);
         if schedule.shortened > 0 {
-            self.notes.push(format!(
-                "periods without a step ({}) are shortened to {}, or to {} within a fault; --max-idle sets this limit",
-                schedule.shortened,
-                span(schedule.limits_ms[0]),
-                span(schedule.limits_ms[1])
-            ));
+            let ([between, within], count) = (schedule.limits_ms.map(span), schedule.shortened);
+            let within = if within == between { String::new() } else { format!(", or to {within} during a fault") };
+            self.notes.push(format!("idle periods ({count}) are shortened to {between}{within}; see --max-idle"));
         }
         let start_ms = (SETUP_MS + self.setup.len() as i64 * SPACING_MS) / 1000 * 1000 + SETTLE_MS;
         let time = |at_ms: i64| start_ms + schedule.elapsed_ms(at_ms);
