@@ -175,7 +175,12 @@ impl World for Recorder {
 
     fn run(&self, plan: &Script<u8>, _: RunMode) -> Verdict {
         assert_ne!(plan.seed, 4);
-        let failure = (plan.seed == 2).then(|| Failure { check: "check", at_ms: 1, node: None, what: String::new() });
+        let failure = [2, 99_999].contains(&plan.seed).then(|| Failure {
+            check: "check",
+            at_ms: 1,
+            node: None,
+            what: String::new(),
+        });
         Verdict { failure, ..Verdict::default() }
     }
 
@@ -205,6 +210,14 @@ fn history(arguments: &str, out: &Path) -> u8 {
         Ok(Ended::Well) => 0,
         Err(error) if error.is::<Misasked>() => 2,
         _ => 1,
+    }
+}
+
+#[test]
+fn a_run_without_operations_reports_its_failure() {
+    for (seed, has_failed) in [("100", false), ("99999", true)] {
+        let error = Command::parse_from(["history", seed]).history.run(&Recorder).err().expect("there is no history");
+        assert_eq!(error.to_string().contains("FAIL check"), has_failed, "{error}");
     }
 }
 

@@ -42,9 +42,14 @@ pub struct ExportHistory {
 }
 
 impl ExportHistory {
-    /// Runs the plan or the seeds in this world, and writes their client histories, also those of failed runs.
+    /// Runs the plan or the seeds in this world, and writes their client histories, including those of failed runs.
     pub fn run<W: World>(&self, world: &W) -> Result<Ended> {
-        let plan = self.plan.clone().map(|plan| Selection::new(plan, self.seed).read(world)).transpose()?;
+        let read = |source| {
+            let selection = Selection::new(source, self.seed);
+            selection.check_output("--out", self.out.as_deref())?;
+            selection.read(world)
+        };
+        let plan = self.plan.clone().map(read).transpose()?;
         let passed = match (plan, self.seeds.zip(self.out.as_ref())) {
             (plan, Some((seeds, directory))) => self.export_range(world, plan.as_ref(), seeds, directory)?,
             (plan, None) => self.export_one(world, &plan.context("expected a seed or a plan file")?)?,
@@ -61,7 +66,14 @@ impl ExportHistory {
     fn export_one<W: World>(&self, world: &W, plan: &W::Plan) -> Result<bool> {
         let run = inspect(world, plan).context(PANICKED)?;
         if run.details.operations.is_empty() {
-            return Err(no_operations("the run").into());
+            let problem = match &run.verdict.failure {
+                Some(_) => Misasked(format!(
+                    "the run recorded no client operations before it failed, so there is nothing to export\n{}",
+                    verdict(&run, plan)
+                )),
+                None => no_operations("the run"),
+            };
+            return Err(problem.into());
         }
         let text = export(&run.details.operations, plan.nodes(), self.format())?;
         match &self.out {
@@ -112,8 +124,9 @@ fn inspect<W: World>(world: &W, plan: &W::Plan) -> Option<Inspection> {
 
 fn no_operations(runs: &str) -> Misasked {
     Misasked(format!(
-        "{runs} recorded no client operations. If the plan has client requests, implement `World::inspect`, and \
-         record each request with `Details::begin_operation` and each response with `Details::end_operation`."
+        "{runs} recorded no client operations, so there is nothing to export. Add client requests to the plan. A \
+         custom `World` must also record them in `World::inspect`, with `Details::begin_operation` and \
+         `Details::end_operation`."
     ))
 }
 
@@ -125,10 +138,13 @@ fn write(file: &Path, text: &str) -> Result<()> {
 fn summary(run: &Inspection, plan: &impl Plan) -> String {
     let operations = &run.details.operations;
     let answered = operations.iter().filter(|operation| operation.returned.is_some()).count();
-    let verdict = match (run.verdict.failure.clone(), &run.verdict.history) {
+    format!("{answered} of {} operations answered, {}", operations.len(), verdict(run, plan))
+}
+
+fn verdict(run: &Inspection, plan: &impl Plan) -> String {
+    match (run.verdict.failure.clone(), &run.verdict.history) {
         (Some(failure), Some(history)) => format!("FAIL {}", failure.in_names(history).sentence(plan.nodes())),
         (Some(failure), None) => format!("FAIL {}", failure.sentence(plan.nodes())),
         (None, _) => "PASS".into(),
-    };
-    format!("{answered} of {} operations answered, {verdict}", operations.len())
+    }
 }

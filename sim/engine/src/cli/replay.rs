@@ -50,6 +50,7 @@ impl Replay {
         if self.json {
             return self.print_outcome(world);
         }
+        self.which.plan.check_output("--html", self.html.as_deref())?;
         let plan = self.which.plan.read(world)?;
         let run = world.inspect(&plan, None);
         let (verdict, told) = (&run.verdict, &run.story);
@@ -95,7 +96,10 @@ impl Replay {
 fn conclude(out: &mut impl Write, plan: &impl Plan, verdict: &Verdict, history: &History) -> Result<Ended> {
     let hash: String = verdict.trace.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
     let Counts { calls, faults, delivered, events, .. } = verdict.counts;
-    writeln!(out, "\n{calls} calls, {faults} faults, {delivered} frames delivered, {events} events\ntrace {hash}")?;
+    let [calls, faults, frames, events] =
+        [(calls, "call"), (faults, "fault"), (delivered, "frame"), (events, "event")]
+            .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
+    writeln!(out, "\n{calls}, {faults}, {frames} delivered, {events}\ntrace {hash}")?;
     if let Some(failure) = verdict.failure.clone() {
         writeln!(out, "FAIL {}", failure.in_names(history).sentence(plan.nodes()))?;
         return Ok(Ended::Badly);

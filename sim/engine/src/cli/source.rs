@@ -68,6 +68,17 @@ impl Selection {
         Ok(plan)
     }
 
+    /// Rejects an output file that is the plan's own file.
+    pub(super) fn check_output(&self, option: &str, output: Option<&Path>) -> Result<(), Misasked> {
+        let (Source::File(file), Some(output)) = (&self.plan, output) else { return Ok(()) };
+        match (file.canonicalize(), output.canonicalize()) {
+            (Ok(plan), Ok(output)) if plan == output => {
+                Err(Misasked(format!("{option} would overwrite the plan {}; choose another file", file.display())))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The seed that generates the plan, if the plan is exactly that of a seed.
     pub(super) fn generated(&self) -> Option<u64> {
         match (&self.plan, self.seed) {
