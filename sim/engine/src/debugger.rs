@@ -28,7 +28,7 @@ fn comparison(search: &Search) -> Comparison<'_> {
         let summary = match search.is_incomplete {
             true => format!("No passing branch was found: the search reached its limit after {runs}."),
             false => {
-                format!("No passing branch was found in {runs} with other random choices or with one step deleted.")
+                format!("No passing branch was found in {runs} with different random choices or one step deleted.")
             }
         };
         return Comparison { summary, deleted: "", passing: None };
@@ -36,7 +36,7 @@ fn comparison(search: &Search) -> Comparison<'_> {
     let (mut summary, deleted) = match difference {
         Difference::Reseeded(reseed) => {
             let from = words::seconds(reseed.at_ms);
-            (format!("The same plan passes with other random choices from {from} on."), "")
+            (format!("The same plan passes with different random choices from {from} onward."), "")
         }
         Difference::Deleted(lines) => ("The plan passes without this step:".to_owned(), lines.as_str()),
     };

@@ -13,14 +13,14 @@ const cards = data.nodes.map((name, node) => {
 });
 
 function writeFate(write) {
-  if (write.outcome === "pending") return "still pending at the end";
+  if (write.outcome === "pending") return "unfinished when the run ends";
   const outcome = { durable: "becomes durable", lost: "is lost in a crash", torn: "is torn in a crash", failed: "fails" }[write.outcome];
   return `${outcome} at ${when(view.run.timeAt(write.end))}`;
 }
 
 function messageFate(message) {
   const text = TEXT[message.fateText];
-  if (message.fate === "underway") return "still in flight at the end";
+  if (message.fate === "underway") return "still in flight when the run ends";
   // The text of a delivered message begins with its latency.
   return isLost(message) ? text : `arrives at ${when(view.run.timeAt(message.end))}${text.replace(/^[^,]*/, "")}`;
 }
@@ -40,7 +40,7 @@ function statusLabels({ status, offset, cutTo, cutFrom }) {
   const labels = [[status, status]];
   if (offset) labels.push(["skewed", `clock ${duration(Math.abs(offset))} ${offset > 0 ? "ahead" : "behind"}`]);
   const cut = (words, peers) => {
-    if (peers.length) labels.push(["cut", `${words} ${peers.length === N - 1 && N > 2 ? "all nodes" : nodeRanges(peers)}`]);
+    if (peers.length) labels.push(["cut", `${words} ${peers.length === N - 1 && N > 2 ? "all other nodes" : nodeRanges(peers)}`]);
   };
   cut("cut off from", cutTo.filter((peer) => cutFrom.includes(peer)));
   cut("cannot send to", cutTo.filter((peer) => !cutFrom.includes(peer)));
@@ -51,7 +51,9 @@ function statusLabels({ status, offset, cutTo, cutFrom }) {
 // `previous` is the position of the previous shown event, so that changes in hidden events are marked too.
 function cardContent(node, previous) {
   const { run, position } = view, status = run.statusAt(node, position), isExpanded = view.allFields || node === view.node;
-  const all = [...run.fields[node].keys()].map((name) => [name, run.valueAt(node, name, position), run.valueAt(node, name, previous)]);
+  // A restarted node is compared with its state before the crash, so that only what the restart changed is marked.
+  const baseline = run.lastWithFields(node, position) === position ? run.lastWithFields(node, previous) : previous;
+  const all = [...run.fields[node].keys()].map((name) => [name, run.valueAt(node, name, position), run.valueAt(node, name, baseline)]);
   const present = all.filter(([, value, before]) => value !== null || before !== null);
   const changedAt = ([name]) => latest(run.fields[node].get(name), position).from;
   const isBrief = !isExpanded && run.fields[node].size > MAX_FIELDS;
@@ -61,7 +63,7 @@ function cardContent(node, previous) {
   const writes = pending.filter((write, index) => isExpanded || index < MAX_WRITES || isUnsuccessful(write));
   return {
     labels: statusLabels(status),
-    state: status.state,
+    state: run.hasSeveralStates ? status.state : null,
     fields,
     isExpanded,
     writes: writes.map((write) => [write.text, write.outcome, writeFate(write)]),
@@ -100,7 +102,7 @@ function renderCard(card, { labels, state, fields, writes, omitted, isExpanded }
   }
   card.body.replaceChildren();
   if (fields.length) card.body.append(html("dl", "fields", ...fields.map((field) => renderField(field, isExpanded))));
-  const renderWrite = ([text, outcome, fate]) => html("li", "", "Pending write ", html("code", "", TEXT[text]), " ", html("span", `fate w-${outcome}`, fate));
+  const renderWrite = ([text, outcome, fate]) => html("li", "", "Pending write: ", html("code", "", TEXT[text]), " ", html("span", `fate w-${outcome}`, `(${fate})`));
   if (writes.length) card.body.append(html("ul", "writes", ...writes.map(renderWrite)));
   if (omitted.length) card.body.append(html("p", "more", omitted.map(([count, noun]) => plural(count, noun)).join(", ")));
 }

@@ -69,7 +69,7 @@ function drawPeriod({ bars, front }, node, { from, status, state }, y0, y1) {
   if (status === "paused") return bars.append(svg("rect", { class: "gone", x: x - size, y: y0, width: 2 * size, height: y1 - y0, rx: 4 }));
   if (state === null || y0 !== yOf(from)) return;
   const name = letter(state);
-  front.append(withTooltip(svg("circle", { cx: x, cy: y0, r: size, style }), `${nodeName(node)} has state ${name} from here on`));
+  front.append(withTooltip(svg("circle", { cx: x, cy: y0, r: size, style }), `${nodeName(node)} changes to state ${name}`));
   // Three letters do not fit into the circle.
   if (size > 6 && name.length < 3) front.append(svg("text", { class: "letter", x, y: y0 + 3.5 }, name));
 }
@@ -86,14 +86,14 @@ function drawClock({ bars }, node, y) {
 function drawWrite({ front }, write, y0, y1) {
   const x = layout.x(write.node) + Math.min(12, layout.lane / 2 - 2), isBad = isUnsuccessful(write);
   const bar = svg("path", { class: `write${isBad ? " bad" : ""}`, d: `M${x} ${Math.min(y0, y1 - 2)}V${y1}` });
-  front.append(withTooltip(bar, `write ${TEXT[write.text]}: ${writeFate(write)}`, write.start));
+  front.append(withTooltip(bar, `Write: ${TEXT[write.text]} (${writeFate(write)})`, write.start));
   if (isBad) front.append(svg("path", { class: "cross", d: `M${x - 4} ${y1 - 4}l8 8m0 -8l-8 8` }));
 }
 
 function drawMessage({ arrows }, message) {
   const { run, focus } = view, { fate } = message, isDelivered = fate === "arrived" || fate === "refused";
   const [x0, x1, y0] = [layout.x(message.from), layout.x(message.to), yOf(message.start)];
-  const share = fate === "cut" ? shareBeforeWall(message) : isDelivered || fate === "down" ? 1 : 0.55;
+  const share = fate === "cut" ? shareBeforeWall(message) : isDelivered || fate === "down" ? 1 : shareBeforeReceiver(message);
   const [xEnd, yEnd] = [x0 === x1 ? x0 + 22 : x0 + (x1 - x0) * share, isDelivered ? yOf(message.end) : y0 + 6];
   const length = Math.hypot(xEnd - x0, yEnd - y0) || 1, [dx, dy] = [(xEnd - x0) / length, (yEnd - y0) / length];
   const gap = share === 1 ? Math.min(6, layout.lane / 4) : 0, [x, y] = [xEnd - dx * gap, yEnd - dy * gap];
@@ -109,14 +109,17 @@ function drawMessage({ arrows }, message) {
   arrows.append(arrow);
 }
 
-// The fraction of its way that a message travels before it meets the first wall.
+// The fraction of the distance that a message travels before it meets the first wall.
 function shareBeforeWall({ from, to, start, end }) {
   const side = Math.sign(to - from), cuts = view.run.cuts.filter((cut) => cut.start <= end && cut.end >= start);
   for (let node = from; node !== to; node += side) {
     if (cuts.some((cut) => cut.links.has(node * N + node + side))) return (Math.abs(node - from) + 0.5 - 4 / layout.lane) / Math.abs(to - from);
   }
-  return 0.55;
+  return shareBeforeReceiver({ from, to });
 }
+
+// A message that does not arrive ends next to its receiver, where it cannot be mistaken for one to a node in between.
+const shareBeforeReceiver = ({ from, to }) => 1 - 0.45 / (Math.abs(to - from) || 1);
 
 function showTooltip(event) {
   const tip = $("tip"), text = tooltips.get(event.target);

@@ -38,12 +38,13 @@ function signs() {
   const state = (x) => [svg("circle", { cx: x, cy: 8, r: 7.5, style: `fill:${colour(0)}` }), svg("text", { class: "letter", x, y: 11.5 }, "A")];
   const hasStatus = (status) => runs.some((run) => run.periods.some((periods) => periods.some((period) => period.from >= 0 && period.status === status)));
   return [
-    [hasEntry((entry) => entry.states), [...state(9), ...state(27)], "nodes with the same letter have the same state"],
+    [hasEntry((entry) => entry.states), [...state(9), ...state(27)], "nodes with the same letter have the same replicated state"],
     [hasMessage(isLost), [svg("g", { class: "message f-lost" }, path("line", "M2 8H28"), path("cross", "M25 4.5l7 7m0 -7l-7 7"))], "lost message"],
+    [hasMessage((message) => message.fate === "underway"), [svg("g", { class: "message c-delta" }, path("line", "M2 8H28"))], "message still in flight when the run ends"],
     [hasMessage((message) => message.fate === "refused"), arrowSign("f-refused", path("line", "M27 3v10")), "rejected message"],
     [hasMessage((message) => message.duplicate), [svg("g", { class: "message c-delta" }, path("line duplicate", "M2 8H34"))], "replayed or duplicated message"],
     [hasWrite(isUnsuccessful), [path("write bad", "M18 0V11"), path("cross", "M14 7l8 8m0 -8l-8 8")], "write that did not become durable"],
-    [hasEntry((entry) => entry.links), [svg("rect", { class: "wall", x: 16, width: 4, height: 16, rx: 2 })], "partition; dashed if in one direction only"],
+    [hasEntry((entry) => entry.links), [svg("rect", { class: "wall", x: 16, width: 4, height: 16, rx: 2 })], "partition; dashed if one-way"],
     [hasStatus("down"), [path("gone", "M18 0V16")], "the node is down"],
     [hasStatus("paused"), [svg("rect", { class: "gone", x: 10, y: 1, width: 16, height: 14, rx: 4 })], "the node is paused"],
     [hasEntry((entry) => entry.offset), [path("clock", "M14 2H24V14H14")], "clock offset: left of the lane if behind, right if ahead"],
@@ -62,10 +63,10 @@ function buildLegend() {
   for (const [isPresent, shapes, text] of signs()) if (isPresent) $("signs").append(sign(shapes), html("span", "", text));
   const keys = [
     [true, "← →", "previous or next event"],
-    [true, "Shift ← →", "previous or next event of the node"],
+    [true, "Shift ← →", "previous or next event on the same node"],
     [true, "Home End", "start or end"],
     [data.failure, "F", "failure"],
-    [true, "W", "why: show the causes of the event"],
+    [true, "W", "list the causes of the event"],
     [data.comparison, "C", "compare with the passing branch"],
     [divergence !== null, "D", "first event that differs"],
     [divergence !== null, "B", "switch to the other run"],

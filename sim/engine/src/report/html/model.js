@@ -74,6 +74,8 @@ class Run {
     this.linkEvents();
     this.indexFields(raw.changes);
     this.indexStatus();
+    // A state letter that never changes would only suggest that nodes with different fields are equal.
+    this.hasSeveralStates = this.periods.some((periods) => periods.some(({ state }) => state > 0));
     const first = this.entries[raw.startup];
     // Without any step in the plan, the whole run would count as startup.
     this.startup = raw.startup > 0 && first.kind !== "failed" ? first.event : 0;
@@ -198,7 +200,7 @@ class Run {
     if (type === WRITE_END) return `write ${WRITE_OUTCOMES[this.writes[index].outcome]}: ${TEXT[this.writes[index].text]}`;
     const messages = this.messagesOf(event), [first] = messages;
     if (type === DELIVERY) return `${first.fate === "refused" ? "reject" : "receive"} from ${nodeName(first.from)}: ${TEXT[first.text]}`;
-    const receiver = (one) => nodeName(one.to) + (one.fate === "lost" ? " (lost)" : "");
+    const receiver = (one) => nodeName(one.to) + (one.duplicate ? " (duplicate)" : "") + (one.fate === "lost" ? " (lost)" : "");
     const part = (text) => `to ${messages.filter((one) => one.text === text).map(receiver).join(", ")}: ${TEXT[text]}`;
     return `send ${[...new Set(messages.map((one) => one.text))].map(part).join("; ")}`;
   }
@@ -219,6 +221,12 @@ class Run {
   // The value of a field as an index into TEXT, or null if the node does not have the field.
   valueAt(node, name, position) {
     return latest(this.fields[node].get(name) ?? [], position)?.value ?? null;
+  }
+
+  // The latest position, up to this one, at which the node has fields. A node that is down may have none.
+  lastWithFields(node, position) {
+    const changes = [...this.fields[node].values()].flatMap((values) => latest(values, position) ?? []);
+    return !changes.length || changes.some(({ value }) => value !== null) ? position : Math.max(...changes.map(({ from }) => from)) - 1;
   }
 
   pendingWrites(node, position) {

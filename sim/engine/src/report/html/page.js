@@ -176,7 +176,7 @@ function buildHeader() {
   $("about").textContent = [data.about, ...data.weather, run.skipped].filter(Boolean).join("\n");
   if (!$("about").textContent) $("description").replaceWith(html("p", "quiet", $("facts").textContent.replace(/ · details$/, "")));
   $("failure").hidden = $("to-failure").hidden = !failure;
-  if (failure) $("failure").append(html("b", "", `${failure.check} failed at ${when(failure.t)}${failure.node ? ` on ${failure.node}` : ""}:`), " ", failure.what);
+  if (failure) $("failure").append(html("b", "", `Check “${failure.check}” failed at ${when(failure.t)}${failure.node ? ` on ${failure.node}` : ""}:`), " ", failure.what);
   $("show-comparison").hidden = !comparison;
   $("runs").hidden = $("to-divergence").hidden = $("continuations").hidden = divergence === null;
   if (comparison) $("branch-summary").append(comparison.summary, " ", html("code", "", comparison.deleted.replaceAll("\n", ", ")));
