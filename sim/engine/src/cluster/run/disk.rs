@@ -17,6 +17,8 @@ pub(super) struct Disk<D> {
     pub failing: (usize, u64),
     /// The longest delay of each active slow-disk fault.
     pub delays_ms: Vec<u64>,
+    /// The number of the latest commit.
+    commit: u64,
     /// Whether the disk was lost or restored since the process last ran.
     pub is_replaced: bool,
 }
@@ -32,7 +34,7 @@ pub(super) struct Pending<D> {
 impl<D> Default for Disk<D> {
     fn default() -> Disk<D> {
         let (store, queue, sequence) = Default::default();
-        Disk { store, queue, sequence, failing: (0, 0), delays_ms: Vec::new(), is_replaced: false }
+        Disk { store, queue, sequence, failing: (0, 0), delays_ms: Vec::new(), commit: 0, is_replaced: false }
     }
 }
 
@@ -73,8 +75,21 @@ impl<S: System> Run<'_, S> {
         let slow_ms = rng.at(0).between(0, state.disk.delays_ms.iter().copied().max().unwrap_or(0));
         let latency_ms = rng.between(1, self.plan.conditions.commit.ms()) + slow_ms;
         if let Some(commit) = state.disk.queue.begin_commit(rng, (latency_ms, latency_ms)) {
+            state.disk.commit = commit.number;
             let due = Due::Commit { node, incarnation: state.incarnation, number: commit.number };
             self.agenda.insert(self.at_ms + commit.duration_ms, due);
+        }
+    }
+
+    /// Ends the faults of a disk. A slow commit that is in progress finishes within the normal latency.
+    pub(super) fn heal_disk(&mut self, node: usize) {
+        let state = &mut self.nodes[node];
+        state.disk.failing.1 = 0;
+        state.disk.delays_ms.clear();
+        if !state.disk.queue.is_idle() {
+            // The queue ignores the later of the two events for this commit.
+            let due = Due::Commit { node, incarnation: state.incarnation, number: state.disk.commit };
+            self.agenda.insert(self.at_ms + self.plan.conditions.commit.ms().max(1), due);
         }
     }
 

@@ -80,7 +80,12 @@ struct Node<M: Machine> {
     incarnation: u32,
     started_ms: u64,
     disk: disk::Disk<M::Disk>,
+    /// The end of the longest outage so far. The process does not restart earlier.
+    down_until_ms: u64,
+    /// The clock as it runs without a freeze.
     clock: Clock,
+    /// The reading of the frozen clock, and the end of the longest freeze.
+    frozen: Option<(u64, u64)>,
     drift_ppm: i64,
     pause: Pause<Input<M>>,
     /// The inputs that the machine handles next.
@@ -90,6 +95,13 @@ struct Node<M: Machine> {
     /// The last millisecond in which the node handled an event, and how many more events it handled then.
     busy: (u64, u32),
     has_answered_probe: bool,
+}
+
+impl<M: Machine> Node<M> {
+    /// The time that the node reads at this true time.
+    fn now_ms(&self, at_ms: u64) -> u64 {
+        self.frozen.map_or_else(|| self.clock.read(at_ms), |(reading_ms, _)| reading_ms)
+    }
 }
 
 /// A request that has no response yet.
@@ -167,7 +179,9 @@ impl<'a, S: System> Run<'a, S> {
             incarnation: 0,
             started_ms: 0,
             disk: disk::Disk::default(),
+            down_until_ms: 0,
             clock: Clock::default(),
+            frozen: None,
             drift_ppm: 0,
             pause: Pause::default(),
             inbox: VecDeque::new(),
@@ -238,14 +252,14 @@ impl<'a, S: System> Run<'a, S> {
     fn dispatch(&mut self, due: Due<S::Machine>) {
         match due {
             Due::Step(index) => self.perform(index),
-            Due::Start(node) => self.start(node),
+            Due::Start(node) if self.at_ms >= self.nodes[node].down_until_ms => self.start(node),
             Due::Timer { node, incarnation } if self.nodes[node].incarnation == incarnation => {
                 self.deliver(node, [Input { event: Some(Event::Tick), origin: Origin::default() }]);
             }
             Due::Commit { node, incarnation, number } if self.nodes[node].incarnation == incarnation => {
                 self.finish_commit(node, number);
             }
-            Due::Timer { .. } | Due::Commit { .. } => {}
+            Due::Start(_) | Due::Timer { .. } | Due::Commit { .. } => {}
             Due::Arrival { to, input } => self.arrive(to, input),
             Due::FaultEnd(end) => self.end_fault(end),
         }

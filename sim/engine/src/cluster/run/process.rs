@@ -44,7 +44,11 @@ impl<S: System> Run<'_, S> {
             state.pause.end_all();
             state.inbox.clear();
         }
-        self.agenda.insert(self.at_ms + lasts_ms, Due::Start(node));
+        let (state, end_ms) = (&mut self.nodes[node], self.at_ms + lasts_ms);
+        if self.world.rules == Rules::Full {
+            state.down_until_ms = state.down_until_ms.max(end_ms);
+        }
+        self.agenda.insert(end_ms, Due::Start(node));
     }
 
     /// Sends a client's request, whose entry in the history is `entry`. A node that is down refuses the connection.
@@ -83,7 +87,7 @@ impl<S: System> Run<'_, S> {
         }
         self.counts.events += 1;
         self.counts.ticks += u64::from(matches!(event, Some(Event::Tick)));
-        let now_ms = state.clock.read(self.at_ms);
+        let now_ms = state.now_ms(self.at_ms);
         let (kind, is_written) = (event.as_ref().map(std::mem::discriminant), matches!(event, Some(Event::Written)));
         if let Some(log) = &mut self.log {
             log.handling(node, event.as_ref(), origin);
@@ -146,12 +150,14 @@ impl<S: System> Run<'_, S> {
 
     /// The true time of a timer that is set for this reading of the node's clock. Later jumps do not move a timer.
     fn timer_ms(&self, node: usize, reading_ms: u64) -> u64 {
-        let clock = &self.nodes[node].clock;
+        let state = &self.nodes[node];
         if self.world.rules == Rules::Basic {
             return self.basic_timer_ms(node, reading_ms);
         }
-        let while_frozen = || self.at_ms.saturating_add(reading_ms - clock.read(self.at_ms));
-        clock.time_of(reading_ms, self.at_ms).unwrap_or_else(while_frozen)
+        match state.frozen {
+            Some((now_ms, _)) => self.at_ms.saturating_add(reading_ms.saturating_sub(now_ms)),
+            None => state.clock.time_of(reading_ms, self.at_ms).unwrap_or(u64::MAX),
+        }
     }
 
     fn answer(&mut self, node: usize, number: u64, answer: &<S::Machine as Machine>::Answer) {

@@ -15,7 +15,7 @@ const BACKUP: &str = "latest";
 pub(super) enum FaultEnd {
     Cut { links: Vec<Link>, number: u64 },
     Pause { node: usize, number: u64 },
-    Freeze { node: usize, number: u64 },
+    Freeze { node: usize },
     SlowDisk { node: usize, by_ms: u64 },
 }
 
@@ -69,14 +69,17 @@ impl<S: System> Run<'_, S> {
                 self.cut(links, *lasts);
             }
             Action::Clock(by) => {
+                // A clock that is set to a negative time would stand still at 0, and so would its timers.
+                let offset_ms = if self.world.rules == Rules::Full { by.0.max(-(at_ms as i64)) } else { by.0 };
                 let ppm = state.drift_ppm;
-                self.set_clock(node, by.0, ppm);
-                self.note(Some(node), || Kind::Clock { offset_ms: by.0, jumped: true });
+                self.set_clock(node, offset_ms, ppm);
+                self.note(Some(node), || Kind::Clock { offset_ms, jumped: true });
             }
             Action::Drift(ppm) => self.set_clock(node, self.offset_ms(node), *ppm),
             Action::FreezeClock(lasts) => {
-                let number = state.clock.freeze(at_ms);
-                self.end_after(*lasts, FaultEnd::Freeze { node, number });
+                let (reading_ms, end_ms) = state.frozen.unwrap_or((state.clock.read(at_ms), 0));
+                state.frozen = Some((reading_ms, end_ms.max(at_ms + lasts.ms())));
+                self.end_after(*lasts, FaultEnd::Freeze { node });
             }
             Action::SlowDisk { by, lasts } => {
                 state.disk.delays_ms.push(by.ms());
@@ -116,16 +119,14 @@ impl<S: System> Run<'_, S> {
         self.nodes[node].clock.read(self.at_ms) as i64 - self.at_ms as i64
     }
 
-    /// Gives a clock this offset now, and this drift from now on. This ends a freeze.
+    /// Gives a clock this offset now, and this drift from now on. A frozen clock shows them when the freeze ends.
     fn set_clock(&mut self, node: usize, offset_ms: i64, drift_ppm: i64) {
         let state = &mut self.nodes[node];
         let drifted_ms = Clock::new(0, 0, drift_ppm).read(self.at_ms) as i64 - self.at_ms as i64;
-        let faults = state.clock.steps;
         state.clock = match self.world.rules {
             Rules::Basic => Clock::default(),
             Rules::Full => Clock::new(0, offset_ms - drifted_ms, drift_ppm),
         };
-        state.clock.steps = faults;
         state.clock.step(if self.world.rules == Rules::Basic { offset_ms } else { 0 });
         state.drift_ppm = drift_ppm;
     }
@@ -149,8 +150,8 @@ impl<S: System> Run<'_, S> {
                     self.deliver(node, queued);
                 }
             }
-            FaultEnd::Freeze { node, number } => {
-                if self.nodes[node].clock.end_fault(Some(number)) {
+            FaultEnd::Freeze { node } => {
+                if self.nodes[node].frozen.take_if(|(_, end_ms)| *end_ms <= self.at_ms).is_some() {
                     self.note(Some(node), || Kind::Noted {
                         what: "the clock runs again".into(),
                         weight: Weight::News,
@@ -171,14 +172,14 @@ impl<S: System> Run<'_, S> {
         self.note(None, || Kind::Mended { cut: None });
         self.cut.clear();
         for node in 0..self.nodes.len() {
-            if self.offset_ms(node) != 0 {
+            if self.nodes[node].now_ms(self.at_ms) != self.at_ms {
                 self.note(Some(node), || Kind::Clock { offset_ms: 0, jumped: false });
             }
             let state = &mut self.nodes[node];
-            (state.clock, state.disk.failing.1) = (Clock::default(), 0);
-            state.disk.delays_ms.clear();
+            (state.clock, state.frozen, state.down_until_ms) = (Clock::default(), None, 0);
             state.armed.clear();
-            if let Some(queued) = state.pause.end_all() {
+            self.heal_disk(node);
+            if let Some(queued) = self.nodes[node].pause.end_all() {
                 self.note(Some(node), || Kind::Resumed);
                 self.deliver(node, queued);
             }
