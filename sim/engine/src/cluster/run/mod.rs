@@ -93,7 +93,7 @@ struct Node<M: Machine> {
     /// The crashes that wait for an event, each with the index of its step and its length.
     armed: Vec<(Trigger, usize, u64)>,
     /// The last millisecond in which the node handled an event, and how many more events it handled then.
-    busy: (u64, u32),
+    busy: (u64, u64),
     has_answered_probe: bool,
 }
 
@@ -129,6 +129,10 @@ struct Run<'a, S: System> {
     burst: BTreeMap<Link, u64>,
     open: BTreeMap<u64, Open<CallOf<S>>>,
     has_successful_probe: bool,
+    /// The longest time that a probe has waited for its response.
+    slowest_probe_ms: u64,
+    /// The number of events that pauses have queued so far.
+    backlog: u64,
     check: Box<dyn Check<S::Machine>>,
     failure: Option<Failure>,
     counts: Counts,
@@ -204,6 +208,8 @@ impl<'a, S: System> Run<'a, S> {
             burst: BTreeMap::new(),
             open: BTreeMap::new(),
             has_successful_probe: false,
+            slowest_probe_ms: 0,
+            backlog: 0,
             check: world.system.check(),
             failure: None,
             counts: Counts::default(),

@@ -8,7 +8,10 @@ use crate::cluster::{CallOf, Effect, Event, Machine, Nodes, Request, System, Tri
 use crate::history::{Kind, Place};
 
 /// A node that handles more events than this within one millisecond is in an endless loop.
-const MAX_EVENTS_AT_ONCE: u32 = 10_000;
+const MAX_EVENTS_AT_ONCE: u64 = 10_000;
+/// Each event that a pause queues raises that limit by this much. A node handles its backlog at once, and its timers,
+/// writes and replies then arrive in bursts too.
+const EVENTS_PER_QUEUED_EVENT: u64 = 4;
 
 impl<S: System> Run<'_, S> {
     pub(super) fn start(&mut self, node: usize) {
@@ -74,11 +77,18 @@ impl<S: System> Run<'_, S> {
         }
     }
 
+    /// Continues a paused process with the inputs that have queued up.
+    pub(super) fn resume(&mut self, node: usize, queued: Vec<Input<S::Machine>>) {
+        self.backlog += queued.len() as u64;
+        self.note(Some(node), || Kind::Resumed);
+        self.deliver(node, queued);
+    }
+
     fn handle(&mut self, node: usize, Input { event, origin }: Input<S::Machine>) {
         let state = &mut self.nodes[node];
         let Some(machine) = self.machines[node].as_mut() else { return };
         state.busy = (self.at_ms, if state.busy.0 == self.at_ms { state.busy.1 + 1 } else { 0 });
-        if state.busy.1 > MAX_EVENTS_AT_ONCE {
+        if state.busy.1 > MAX_EVENTS_AT_ONCE + EVENTS_PER_QUEUED_EVENT * self.backlog {
             return self.fail(
                 "world",
                 Some(node),
@@ -171,6 +181,7 @@ impl<S: System> Run<'_, S> {
         }
         if is_probe {
             self.nodes[request.node].has_answered_probe = true;
+            self.slowest_probe_ms = self.slowest_probe_ms.max(self.at_ms - request.at_ms);
             self.has_successful_probe |= self.world.system.is_success(answer);
         }
         if let Err(what) = self.check.on_response(&request, self.at_ms, answer) {

@@ -7,9 +7,11 @@ use crate::history::{Kind, Weight};
 
 /// The time between two checks whether the nodes agree.
 const POLL_MS: u64 = 50;
-/// The time that nodes get to move on from a state that fails the final check. Restarted nodes may agree on an empty
-/// state until they have elected a leader.
+/// The minimum time that nodes get to move on from a state that fails the final check. Restarted nodes may agree on an
+/// empty state until they have elected a leader.
 const GRACE_MS: u64 = 5000;
+/// With a long deadline, that time is the deadline divided by this number.
+const GRACES_PER_DEADLINE: u64 = 6;
 
 type StateOf<S> = <<S as System>::Machine as Machine>::State;
 
@@ -91,7 +93,8 @@ impl<S: System> Run<'_, S> {
     /// Runs until the nodes have agreed for this long on a state that passes the final check. Returns `converged_ms`,
     /// or else the time from the heal to the start of that agreement.
     fn await_final_state(&mut self, stable_ms: u64, converged_ms: Option<u64>) -> Option<u64> {
-        let mut deadline_ms = self.at_ms + self.world.liveness.deadline.ms() + stable_ms;
+        let (timeout_ms, earliest_ms) = (self.world.liveness.deadline.ms(), self.probes_due_ms());
+        let mut deadline_ms = earliest_ms + timeout_ms + stable_ms;
         let (mut since_ms, mut has_agreed) = (None, false);
         // The last state that failed the check, the reason, and the result of this function at that time.
         let mut rejected: Option<(StateOf<S>, String, u64)> = None;
@@ -103,7 +106,7 @@ impl<S: System> Run<'_, S> {
             };
             has_agreed = true;
             let since_ms = *since_ms.get_or_insert(self.at_ms);
-            let is_stable = self.at_ms - since_ms >= stable_ms && self.nodes.iter().all(|node| node.disk.is_idle());
+            let is_stable = self.at_ms >= earliest_ms && self.has_settled(since_ms + stable_ms);
             if !is_stable || rejected.as_ref().is_some_and(|(known, ..)| *known == state) {
                 continue;
             }
@@ -115,7 +118,7 @@ impl<S: System> Run<'_, S> {
             });
             if rejected.is_none() {
                 self.report_unanswered()?;
-                deadline_ms = self.at_ms + GRACE_MS;
+                deadline_ms = self.at_ms + GRACE_MS.max(timeout_ms / GRACES_PER_DEADLINE) + stable_ms;
             }
             match self.check.end(&state) {
                 Ok(()) => return Some(after_ms),
@@ -129,6 +132,20 @@ impl<S: System> Run<'_, S> {
         let since = if self.has_successful_probe { "the probes" } else { "the heal" };
         self.fail_agreement(if has_agreed { "still converge and diverge" } else { "have not converged" }, since);
         None
+    }
+
+    /// The time at which the open probes have waited twice as long as the slowest answered one, or else the present.
+    fn probes_due_ms(&self) -> u64 {
+        let probes = self.open.values().filter(|open| open.is_probe);
+        probes.map(|open| open.request.at_ms + 2 * self.slowest_probe_ms).fold(self.at_ms, u64::max)
+    }
+
+    /// Whether this time has come, and the writes that were pending then are durable. A machine that writes periodically
+    /// may never have an idle disk, but a write waits for at most two commits.
+    fn has_settled(&self, at_ms: u64) -> bool {
+        let durable_ms = at_ms + 2 * self.plan.conditions.commit.ms().max(1);
+        let is_idle = || self.nodes.iter().all(|node| node.disk.is_idle());
+        self.at_ms >= at_ms && is_idle() || self.world.rules == Rules::Full && self.at_ms >= durable_ms
     }
 
     fn report_unanswered(&mut self) -> Option<()> {

@@ -146,8 +146,7 @@ impl<S: System> Run<'_, S> {
             }
             FaultEnd::Pause { node, number } => {
                 if let Some(queued) = self.nodes[node].pause.end(number) {
-                    self.note(Some(node), || Kind::Resumed);
-                    self.deliver(node, queued);
+                    self.resume(node, queued);
                 }
             }
             FaultEnd::Freeze { node } => {
@@ -180,8 +179,7 @@ impl<S: System> Run<'_, S> {
             state.armed.clear();
             self.heal_disk(node);
             if let Some(queued) = self.nodes[node].pause.end_all() {
-                self.note(Some(node), || Kind::Resumed);
-                self.deliver(node, queued);
+                self.resume(node, queued);
             }
             self.start(node);
         }
