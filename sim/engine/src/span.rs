@@ -34,6 +34,11 @@ impl Span {
         (ms <= MOST_MS).then(|| Span::of_ms(ms))
     }
 
+    /// This span, or 400 days if it is longer.
+    pub(crate) fn limited(self) -> Span {
+        self.min(Span::of_ms(MOST_MS))
+    }
+
     /// The length in milliseconds.
     pub fn ms(self) -> u64 {
         self.0.as_millis() as u64

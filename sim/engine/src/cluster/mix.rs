@@ -20,7 +20,7 @@ pub struct FaultMix {
     pub nodes: RangeInclusive<usize>,
     /// The maximum time until all faults end. The default is 8 s.
     pub duration: Span,
-    /// The maximum number of steps. The default is 40.
+    /// The maximum number of steps, at most 100,000. The default is 40.
     pub steps: u64,
     /// The maximum length of one fault. The default is 3 s.
     pub fault_length: Span,
@@ -82,6 +82,8 @@ pub(super) enum Kind {
 /// Generates a client's request.
 pub(super) type DrawCall<'a, C> = &'a dyn Fn(KeyedRng) -> C;
 
+/// The limit of [`FaultMix::steps`].
+const MAX_STEPS: u64 = 100_000;
 /// The maximum downtime after a triggered crash. The node is back before its peers notice.
 const QUICK_RESTART_MS: u64 = 50;
 
@@ -141,6 +143,16 @@ impl FaultMix {
             restore: 0,
             ..self.clone()
         };
+    }
+
+    /// Reduces each setting to its limit, so that times do not overflow and every plan can be read from a file.
+    pub(super) fn apply_limits(&mut self) {
+        let Conditions { latency, commit, slow_by, .. } = &mut self.conditions;
+        for span in [&mut self.duration, &mut self.fault_length, &mut self.clock_offset, latency, commit, slow_by] {
+            *span = span.limited();
+        }
+        self.nodes = MAX_NODES.min(*self.nodes.start())..=MAX_NODES.min(*self.nodes.end());
+        self.steps = self.steps.min(MAX_STEPS);
     }
 
     /// The kinds of step that a cluster of this size can have, with their weights.

@@ -64,17 +64,20 @@ impl<S> Simulation<S> {
         Simulation { system, bug: None, rules: Rules::Full, mix, liveness, build }
     }
 
-    /// Configures the plans that seeds generate.
+    /// Configures the plans that seeds generate. Times are limited to 400 days.
     #[must_use]
     pub fn with_faults(mut self, configure: impl FnOnce(&mut FaultMix)) -> Simulation<S> {
         configure(&mut self.mix);
+        self.mix.apply_limits();
         self
     }
 
-    /// Configures the liveness checks.
+    /// Configures the liveness checks. Times are limited to 400 days.
     #[must_use]
     pub fn with_liveness(mut self, configure: impl FnOnce(&mut Liveness)) -> Simulation<S> {
         configure(&mut self.liveness);
+        let Liveness { deadline, retry, stable_for, .. } = &mut self.liveness;
+        [deadline, retry, stable_for].into_iter().for_each(|span| *span = span.limited());
         self
     }
 
