@@ -51,6 +51,9 @@ impl Check<Node> for Safety {
         if !list.starts_with(earlier) {
             return Err(format!("stale response {list:?}; {earlier:?} was acknowledged before the request"));
         }
+        if matches!(request.call, Call::Append(value) if !list.contains(&value)) {
+            return Err(format!("the response {list:?} to {:?} lacks that value", request.call));
+        }
         if list.len() > self.acknowledged.len() {
             self.acknowledged.clone_from(list);
         }
