@@ -10,7 +10,7 @@ use symbolon_engine::cluster::{
 };
 use symbolon_engine::history::{Fate, History, Loss, WriteOutcome};
 use symbolon_engine::testing::{assert_mutants_caught, assert_seeds_pass};
-use symbolon_engine::{Bug, Inspection, KeyedRng, Plan, RunMode, Span, World};
+use symbolon_engine::{Bug, Inspection, KeyedRng, Plan, Reseed, RunMode, Span, World};
 
 #[path = "../examples/counter.rs"]
 #[allow(dead_code)]
@@ -380,6 +380,13 @@ fn the_basic_world_keeps_its_released_traces() {
     let world = Cluster::new(counter::Counters);
     let traces: Vec<u8> = (0..50).flat_map(|seed| world.run(&world.draw(seed), RunMode::Plain).trace).collect();
     assert_eq!(&blake3::hash(&traces).to_hex()[..16], "83f47a722a6951f6");
+    let plan = world.draw(19);
+    let verdict = world.run(&plan, RunMode::Reseeded(Reseed { at_ms: plan.until.ms(), salt: 19 }));
+    assert_eq!(&blake3::hash(&verdict.trace).to_hex()[..12], "5d2747c12915");
+    let mutant = world.with_bug(Some("answer-too-early")).unwrap();
+    let verdict = mutant.run(&mutant.draw(29), RunMode::Plain);
+    assert_eq!(verdict.failure.map(|failure| failure.check), Some("end"));
+    assert_eq!(&blake3::hash(&verdict.trace).to_hex()[..12], "c72ce82cfd44");
 }
 
 /// A machine without clients, timers or disk, whose nodes never agree.

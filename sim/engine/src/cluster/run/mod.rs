@@ -15,6 +15,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub(super) use log::{Handled, Log, Outage, shortened};
 
+use super::simulation::Rules;
 use super::{CallOf, Check, Event, Machine, Request, Schedule, Simulation, System, Trigger};
 use crate::agenda::Agenda;
 use crate::chance::KeyedRng;
@@ -237,9 +238,24 @@ impl<'a, S: System> Run<'a, S> {
         while self.failure.is_none() && self.agenda.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
             let (at_ms, due) = self.agenda.pop()?;
             self.advance(at_ms);
+            self.apply_reseed();
             self.dispatch(due);
         }
-        self.failure.is_none().then(|| self.advance(end_ms))
+        if self.failure.is_some() {
+            return None;
+        }
+        self.advance(end_ms);
+        // The basic world reseeds only before a queued event, which the heal is not.
+        if self.world.rules == Rules::Full {
+            self.apply_reseed();
+        }
+        Some(())
+    }
+
+    fn apply_reseed(&mut self) {
+        if let Some(reseed) = self.reseed.take_if(|reseed| reseed.at_ms <= self.at_ms) {
+            self.rng = self.rng.at(reseed.salt);
+        }
     }
 
     fn advance(&mut self, at_ms: u64) {
@@ -247,9 +263,6 @@ impl<'a, S: System> Run<'a, S> {
             self.burst.clear();
         }
         self.at_ms = at_ms;
-        if let Some(reseed) = self.reseed.take_if(|reseed| reseed.at_ms <= at_ms) {
-            self.rng = self.rng.at(reseed.salt);
-        }
         if let Some(log) = &mut self.log {
             log.scribe.now_ms = at_ms;
         }

@@ -98,6 +98,8 @@ impl<S: System> Run<'_, S> {
         let (mut since_ms, mut has_agreed) = (None, false);
         // The last state that failed the check, the reason, and the result of this function at that time.
         let mut rejected: Option<(StateOf<S>, String, u64)> = None;
+        // The trace and the number of its lines at the first rejection.
+        let mut first_trace = None;
         while self.at_ms < deadline_ms {
             self.run_until(self.at_ms + POLL_MS)?;
             let Some(state) = self.agreed_state() else {
@@ -118,6 +120,7 @@ impl<S: System> Run<'_, S> {
             });
             if rejected.is_none() {
                 self.report_unanswered()?;
+                first_trace = Some((self.trace.clone(), self.steps.as_ref().map_or(0, Vec::len)));
                 deadline_ms = self.at_ms + GRACE_MS.max(timeout_ms / GRACES_PER_DEADLINE) + stable_ms;
             }
             match self.check.end(&state) {
@@ -126,6 +129,11 @@ impl<S: System> Run<'_, S> {
             }
         }
         if let Some((_, what, after_ms)) = rejected {
+            // The released trace of such a run ends at the first rejection.
+            if let Some((trace, lines)) = first_trace.filter(|_| self.world.rules == Rules::Basic) {
+                self.trace = trace;
+                self.steps.iter_mut().for_each(|steps| steps.truncate(lines));
+            }
             self.fail("end", None, what);
             return Some(after_ms);
         }
