@@ -54,7 +54,9 @@ pub fn isolate(node: usize, nodes: usize) -> Vec<Link> {
 /// The links between nodes that share no group, in a cluster of `nodes` nodes. A node in several groups is a bridge,
 /// and a node in no group is isolated.
 pub fn partition(groups: &[Vec<usize>], nodes: usize) -> Vec<Link> {
-    let together = |from, to| groups.iter().any(|group| group.contains(&from) && group.contains(&to));
+    let groups_of = |node| (0..groups.len()).filter(|group| groups[*group].contains(&node)).collect();
+    let memberships: Vec<Vec<usize>> = (0..nodes).map(groups_of).collect();
+    let together = |from: usize, to: usize| memberships[from].iter().any(|group| memberships[to].contains(group));
     let all = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
     all.filter(|(from, to)| from != to && !together(*from, *to)).collect()
 }

@@ -1,5 +1,7 @@
 //! Performs the steps of a plan, and ends their faults.
 
+use std::collections::BTreeSet;
+
 use super::{Due, Run};
 use crate::cluster::simulation::Rules;
 use crate::cluster::{Action, CallOf, System};
@@ -36,9 +38,9 @@ impl<S: System> Run<'_, S> {
         match (&step.action, node) {
             (Action::Partition { groups, lasts }, _) => {
                 let groups: Vec<_> = groups.iter().map(|group| indices(group)).collect();
-                let is_grouped = |node: &usize| groups.iter().any(|group| group.contains(node));
+                let grouped: BTreeSet<&usize> = groups.iter().flatten().collect();
                 let mut links = faults::partition(&groups, self.nodes.len());
-                links.retain(|(from, to)| is_grouped(from) && is_grouped(to));
+                links.retain(|(from, to)| grouped.contains(from) && grouped.contains(to));
                 self.cut(links, *lasts);
             }
             (Action::OneWay { from, to, lasts }, _) => {
