@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 
 use symbolon_engine::cluster::{Check, Effect, Event, Machine, Request, Schedule, Simulation, System};
-use symbolon_engine::history::{History, Kind};
+use symbolon_engine::history::{History, Kind, Scribe};
 use symbolon_engine::testing::assert_seeds_pass;
 use symbolon_engine::{KeyedRng, Plan, RunMode, Span, World};
 
@@ -206,4 +206,22 @@ fn extreme_settings_give_valid_plans_that_pass() {
     for plan in passing.iter().chain([&huge]).flat_map(|world| (0..5).map(|seed| world.draw(seed))) {
         assert_eq!(Plan::read("plan.toml", &plan.text()), Ok(plan));
     }
+}
+
+#[test]
+fn the_explanation_of_a_run_that_is_too_long_to_record_says_so() {
+    let world = Simulation::new(Habits { pings: 1700, recovery_ticks: u64::MAX / 2, ..Habits::default() })
+        .with_liveness(|liveness| liveness.stable_for = Span::of_ms(0));
+    let run = world.inspect(&plan("1s", &[]), None);
+    assert!(run.verdict.history.unwrap().left_out > 0);
+    assert!(run.story.iter().any(|sentence| sentence.text.contains("incomplete")), "{:#?}", run.story);
+}
+
+#[test]
+fn a_large_cluster_records_fewer_entries() {
+    let mut scribe = Scribe::new(vec![String::new(); 1000]);
+    for _ in 0..20_001 {
+        scribe.entry(None, Kind::Heal, Vec::new());
+    }
+    assert_eq!((scribe.history.entries.len(), scribe.history.left_out), (20_000, 1));
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::run::{Handled, Log, Outage, shortened};
 use super::{Action, Schedule};
 use crate::failure::Failure;
-use crate::history::{History, Kind, Place};
+use crate::history::{History, Kind, MOST, Place};
 use crate::report::story::Sentence;
 use crate::report::words;
 use crate::span::Span;
@@ -49,6 +49,8 @@ pub(super) fn story<C: Clone>(
     let nodes = concerned(history, failure);
     match failure.check {
         "liveness" | "agreement" => story.stall(failure, &nodes),
+        // The last recorded changes are not those that led to the failure.
+        _ if log.handled.len() == MOST => {}
         _ => nodes.iter().for_each(|node| story.trace(*node, failure)),
     }
     match failure.check {
@@ -61,6 +63,10 @@ pub(super) fn story<C: Clone>(
     calm.steps.retain(|step| !step.action.is_fault());
     if faults.is_empty() && rerun(&calm).is_some_and(|other| other.check == failure.check) {
         sentences.insert(0, sentence(0, "The run also fails without any fault.", Vec::new()));
+    }
+    if history.left_out > 0 || log.handled.len() == MOST {
+        let text = "This explanation is incomplete, because the run is too long to record. Shrink the plan first.";
+        sentences.push(sentence(failure.at_ms, text, Vec::new()));
     }
     let node = failure.node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
     let entry = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Failed { .. }));

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use super::{Carried, Entry, Fate, History, Kind, Loss, MOST, Message, Place};
 
+/// Each entry stores the state of every node, so a cluster of more than 100 nodes records fewer than [`MOST`] entries.
+const MAX_STATES: usize = 100 * MOST;
+
 /// A history that is being written.
 pub struct Scribe {
     /// What is written so far.
@@ -27,7 +30,7 @@ impl Scribe {
 
     /// Records an event, and the subjects that it is about.
     pub fn entry(&mut self, node: Option<usize>, kind: Kind, about: Vec<Place>) -> Place {
-        if self.history.entries.len() == MOST {
+        if self.history.entries.len() >= MOST.min(MAX_STATES / self.states.len().max(1)) {
             self.history.left_out += 1;
             return MOST;
         }
