@@ -15,6 +15,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub(super) use log::{Handled, Log, Outage, shortened};
 
+use super::simulation::Rules;
 use super::{CallOf, Check, Event, Machine, Request, Schedule, Simulation, System, Trigger};
 use crate::agenda::Agenda;
 use crate::chance::KeyedRng;
@@ -80,7 +81,12 @@ struct Node<M: Machine> {
     incarnation: u32,
     started_ms: u64,
     disk: disk::Disk<M::Disk>,
+    /// The end of the longest outage so far. The process does not restart earlier.
+    down_until_ms: u64,
+    /// The clock as it runs without a freeze.
     clock: Clock,
+    /// The reading of the frozen clock, and the end of the longest freeze.
+    frozen: Option<(u64, u64)>,
     drift_ppm: i64,
     pause: Pause<Input<M>>,
     /// The inputs that the machine handles next.
@@ -88,8 +94,15 @@ struct Node<M: Machine> {
     /// The crashes that wait for an event, each with the index of its step and its length.
     armed: Vec<(Trigger, usize, u64)>,
     /// The last millisecond in which the node handled an event, and how many more events it handled then.
-    busy: (u64, u32),
+    busy: (u64, u64),
     has_answered_probe: bool,
+}
+
+impl<M: Machine> Node<M> {
+    /// The time that the node reads at this true time.
+    fn now_ms(&self, at_ms: u64) -> u64 {
+        self.frozen.map_or_else(|| self.clock.read(at_ms), |(reading_ms, _)| reading_ms)
+    }
 }
 
 /// A request that has no response yet.
@@ -117,6 +130,10 @@ struct Run<'a, S: System> {
     burst: BTreeMap<Link, u64>,
     open: BTreeMap<u64, Open<CallOf<S>>>,
     has_successful_probe: bool,
+    /// The longest time that a probe has waited for its response.
+    slowest_probe_ms: u64,
+    /// The number of events that pauses have queued so far.
+    backlog: u64,
     check: Box<dyn Check<S::Machine>>,
     failure: Option<Failure>,
     counts: Counts,
@@ -167,7 +184,9 @@ impl<'a, S: System> Run<'a, S> {
             incarnation: 0,
             started_ms: 0,
             disk: disk::Disk::default(),
+            down_until_ms: 0,
             clock: Clock::default(),
+            frozen: None,
             drift_ppm: 0,
             pause: Pause::default(),
             inbox: VecDeque::new(),
@@ -190,6 +209,8 @@ impl<'a, S: System> Run<'a, S> {
             burst: BTreeMap::new(),
             open: BTreeMap::new(),
             has_successful_probe: false,
+            slowest_probe_ms: 0,
+            backlog: 0,
             check: world.system.check(),
             failure: None,
             counts: Counts::default(),
@@ -217,9 +238,24 @@ impl<'a, S: System> Run<'a, S> {
         while self.failure.is_none() && self.agenda.next_ms().is_some_and(|at_ms| at_ms <= end_ms) {
             let (at_ms, due) = self.agenda.pop()?;
             self.advance(at_ms);
+            self.apply_reseed();
             self.dispatch(due);
         }
-        self.failure.is_none().then(|| self.advance(end_ms))
+        if self.failure.is_some() {
+            return None;
+        }
+        self.advance(end_ms);
+        // The basic world reseeds only before a queued event, which the heal is not.
+        if self.world.rules == Rules::Full {
+            self.apply_reseed();
+        }
+        Some(())
+    }
+
+    fn apply_reseed(&mut self) {
+        if let Some(reseed) = self.reseed.take_if(|reseed| reseed.at_ms <= self.at_ms) {
+            self.rng = self.rng.at(reseed.salt);
+        }
     }
 
     fn advance(&mut self, at_ms: u64) {
@@ -227,9 +263,6 @@ impl<'a, S: System> Run<'a, S> {
             self.burst.clear();
         }
         self.at_ms = at_ms;
-        if let Some(reseed) = self.reseed.take_if(|reseed| reseed.at_ms <= at_ms) {
-            self.rng = self.rng.at(reseed.salt);
-        }
         if let Some(log) = &mut self.log {
             log.scribe.now_ms = at_ms;
         }
@@ -238,14 +271,14 @@ impl<'a, S: System> Run<'a, S> {
     fn dispatch(&mut self, due: Due<S::Machine>) {
         match due {
             Due::Step(index) => self.perform(index),
-            Due::Start(node) => self.start(node),
+            Due::Start(node) if self.at_ms >= self.nodes[node].down_until_ms => self.start(node),
             Due::Timer { node, incarnation } if self.nodes[node].incarnation == incarnation => {
                 self.deliver(node, [Input { event: Some(Event::Tick), origin: Origin::default() }]);
             }
             Due::Commit { node, incarnation, number } if self.nodes[node].incarnation == incarnation => {
                 self.finish_commit(node, number);
             }
-            Due::Timer { .. } | Due::Commit { .. } => {}
+            Due::Start(_) | Due::Timer { .. } | Due::Commit { .. } => {}
             Due::Arrival { to, input } => self.arrive(to, input),
             Due::FaultEnd(end) => self.end_fault(end),
         }

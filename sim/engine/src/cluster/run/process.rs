@@ -8,7 +8,10 @@ use crate::cluster::{CallOf, Effect, Event, Machine, Nodes, Request, System, Tri
 use crate::history::{Kind, Place};
 
 /// A node that handles more events than this within one millisecond is in an endless loop.
-const MAX_EVENTS_AT_ONCE: u32 = 10_000;
+const MAX_EVENTS_AT_ONCE: u64 = 10_000;
+/// Each event that a pause queues raises that limit by this much. A node handles its backlog at once, and its timers,
+/// writes and replies then arrive in bursts too.
+const EVENTS_PER_QUEUED_EVENT: u64 = 4;
 
 impl<S: System> Run<'_, S> {
     pub(super) fn start(&mut self, node: usize) {
@@ -44,7 +47,11 @@ impl<S: System> Run<'_, S> {
             state.pause.end_all();
             state.inbox.clear();
         }
-        self.agenda.insert(self.at_ms + lasts_ms, Due::Start(node));
+        let (state, end_ms) = (&mut self.nodes[node], self.at_ms + lasts_ms);
+        if self.world.rules == Rules::Full {
+            state.down_until_ms = state.down_until_ms.max(end_ms);
+        }
+        self.agenda.insert(end_ms, Due::Start(node));
     }
 
     /// Sends a client's request, whose entry in the history is `entry`. A node that is down refuses the connection.
@@ -70,11 +77,18 @@ impl<S: System> Run<'_, S> {
         }
     }
 
+    /// Continues a paused process with the inputs that have queued up.
+    pub(super) fn resume(&mut self, node: usize, queued: Vec<Input<S::Machine>>) {
+        self.backlog += queued.len() as u64;
+        self.note(Some(node), || Kind::Resumed);
+        self.deliver(node, queued);
+    }
+
     fn handle(&mut self, node: usize, Input { event, origin }: Input<S::Machine>) {
         let state = &mut self.nodes[node];
         let Some(machine) = self.machines[node].as_mut() else { return };
         state.busy = (self.at_ms, if state.busy.0 == self.at_ms { state.busy.1 + 1 } else { 0 });
-        if state.busy.1 > MAX_EVENTS_AT_ONCE {
+        if state.busy.1 > MAX_EVENTS_AT_ONCE + EVENTS_PER_QUEUED_EVENT * self.backlog {
             return self.fail(
                 "world",
                 Some(node),
@@ -83,7 +97,7 @@ impl<S: System> Run<'_, S> {
         }
         self.counts.events += 1;
         self.counts.ticks += u64::from(matches!(event, Some(Event::Tick)));
-        let now_ms = state.clock.read(self.at_ms);
+        let now_ms = state.now_ms(self.at_ms);
         let (kind, is_written) = (event.as_ref().map(std::mem::discriminant), matches!(event, Some(Event::Written)));
         if let Some(log) = &mut self.log {
             log.handling(node, event.as_ref(), origin);
@@ -146,12 +160,14 @@ impl<S: System> Run<'_, S> {
 
     /// The true time of a timer that is set for this reading of the node's clock. Later jumps do not move a timer.
     fn timer_ms(&self, node: usize, reading_ms: u64) -> u64 {
-        let clock = &self.nodes[node].clock;
+        let state = &self.nodes[node];
         if self.world.rules == Rules::Basic {
             return self.basic_timer_ms(node, reading_ms);
         }
-        let while_frozen = || self.at_ms.saturating_add(reading_ms - clock.read(self.at_ms));
-        clock.time_of(reading_ms, self.at_ms).unwrap_or_else(while_frozen)
+        match state.frozen {
+            Some((now_ms, _)) => self.at_ms.saturating_add(reading_ms.saturating_sub(now_ms)),
+            None => state.clock.time_of(reading_ms, self.at_ms).unwrap_or(u64::MAX),
+        }
     }
 
     fn answer(&mut self, node: usize, number: u64, answer: &<S::Machine as Machine>::Answer) {
@@ -165,6 +181,7 @@ impl<S: System> Run<'_, S> {
         }
         if is_probe {
             self.nodes[request.node].has_answered_probe = true;
+            self.slowest_probe_ms = self.slowest_probe_ms.max(self.at_ms - request.at_ms);
             self.has_successful_probe |= self.world.system.is_success(answer);
         }
         if let Err(what) = self.check.on_response(&request, self.at_ms, answer) {
