@@ -138,7 +138,7 @@ fn the_story_names_the_cause() {
     let never = told("n4 never receives “delete client shop” from n1").unwrap_or_else(|| panic!("{text:#?}"));
     assert!(split < deleted && deleted < never, "{text:#?}");
     assert!(text[never].contains("dropped by a partition"), "{text:#?}");
-    assert!(text.last().is_some_and(|line| line.contains("FAILED expectation")), "{text:#?}");
+    assert!(text.last().is_some_and(|line| line.contains("FAILS expectation")), "{text:#?}");
     assert!(text.len() <= 20);
 }
 

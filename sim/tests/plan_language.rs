@@ -331,9 +331,9 @@ fn a_node_cannot_cut_the_link_to_itself() {
 
 #[test]
 fn times_and_numbers_are_bounded() {
-    refused("[[step]]\nat = \"soon\"\ndo = { kill = true }\n", "p.toml:4: `soon` is not a valid duration");
-    refused("[[step]]\ndo = { wait = \"401d\" }\n", "is not a valid duration");
-    refused("[[step]]\ndo = { wait = \"99999999999999999999s\" }\n", "is not a valid duration");
+    refused("[[step]]\nat = \"soon\"\ndo = { kill = true }\n", "p.toml:4: `soon` is not a time span");
+    refused("[[step]]\ndo = { wait = \"401d\" }\n", "is not a time span");
+    refused("[[step]]\ndo = { wait = \"99999999999999999999s\" }\n", "is not a time span");
     let many = Plan::parse("p.toml", "story = \"s\"\nnodes = 101\n").unwrap_err();
     assert_eq!((many.line, many.problem.contains("1 to 100")), (2, true));
     assert!(Plan::parse("p.toml", "story = \"s\"\nnodes = 0\n").is_err());

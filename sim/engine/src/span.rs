@@ -98,7 +98,7 @@ impl<'de> Deserialize<'de> for Span {
         let text = deserializer.deserialize_str(Text("a duration in quotes, such as \"2s\" or \"250ms\""))?;
         Span::parse(&text).ok_or_else(|| {
             D::Error::custom(format!(
-                "`{text}` is not a valid duration: expected a whole number followed by ms, s, m, h or d, \
+                "`{text}` is not a time span: expected a whole number followed by ms, s, m, h or d, \
                  such as \"2s\" or \"1500ms\" (at most 400d)"
             ))
         })

@@ -58,7 +58,7 @@ fn a_failure_is_told_and_its_moment_is_found() {
     let crash = plan.acts.iter().find(|act| matches!(act.deed, Deed::Crash(_))).expect("only a crash loses a write");
     let history = world.run(&plan, RunMode::WithHistory).history.expect("it was asked for");
     let text = timeline(&history, Detail::Usual);
-    let places = ["Add(", "crash for", "down", "heal", "FAILED end: the counter is"].map(|words| text.find(words));
+    let places = ["Add(", "crash for", "down", "heal", "FAILS end: the counter is"].map(|words| text.find(words));
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{text}");
     let told = story(&history);
     assert!(told.iter().any(|sentence| sentence.text.contains("crash for")), "{told:?}");
@@ -73,6 +73,7 @@ fn a_failure_is_told_and_its_moment_is_found() {
     );
 }
 
+/// Programs written against the released engine match these phrases.
 #[test]
 fn a_plan_with_a_mistake_is_refused_with_its_place() {
     type Plan = <Cluster<Counters> as World>::Plan;
@@ -80,10 +81,10 @@ fn a_plan_with_a_mistake_is_refused_with_its_place() {
         "nodes = [\"n1\"]\nuntil = \"1s\"\n[[act]]\nat = \"100ms\"\non = \"n1\"\ndo = { call = { add = 1 } }\n";
     assert!(Plan::read("plan.toml", plan).is_ok());
     for (from, to, why) in [
-        ("on = \"n1\"", "on = \"n9\"", "unknown node \"n9\"; the nodes are n1"),
-        ("100ms", "soon", "is not a valid duration"),
+        ("on = \"n1\"", "on = \"n9\"", "there is no node \"n9\"; there are n1"),
+        ("100ms", "soon", "is not a time span"),
         ("add = 1", "take = 1", "unknown variant `take`"),
-        ("[\"n1\"]", "[]", "requires at least one node"),
+        ("[\"n1\"]", "[]", "a plan needs a node"),
     ] {
         let refused = Plan::read("plan.toml", &plan.replace(from, to)).expect_err(to);
         assert!(refused.starts_with("plan.toml: ") && refused.contains(why), "{refused}");

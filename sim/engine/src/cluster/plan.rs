@@ -130,10 +130,10 @@ impl<C: Clone + PartialEq + Serialize + DeserializeOwned + 'static> Plan for Scr
     fn read(file: &str, text: &str) -> Result<Script<C>, String> {
         let plan: Script<C> = toml::from_str(text).map_err(|error| format!("{file}: {error}"))?;
         if plan.nodes.is_empty() {
-            return Err(format!("{file}: a plan requires at least one node, such as nodes = [\"n1\"]"));
+            return Err(format!("{file}: a plan needs a node, such as nodes = [\"n1\"]"));
         }
         match plan.acts.iter().find(|act| plan.place(&act.on).is_none()) {
-            Some(act) => Err(format!("{file}: unknown node {:?}; the nodes are {}", act.on, plan.nodes.join(", "))),
+            Some(act) => Err(format!("{file}: there is no node {:?}; there are {}", act.on, plan.nodes.join(", "))),
             None => Ok(plan),
         }
     }

@@ -70,7 +70,7 @@ pub(super) fn story<C: Clone>(
     }
     let node = failure.node.map_or(String::new(), |node| format!("{}: ", history.node(node)));
     let entry = history.entries.iter().rposition(|entry| matches!(entry.kind, Kind::Failed { .. }));
-    let text = format!("{node}FAILED {}: {}", failure.check, failure.what);
+    let text = format!("{node}FAILS {}: {}", failure.check, failure.what);
     sentences.push(sentence(failure.at_ms, &text, entry.into_iter().collect()));
     sentences
 }

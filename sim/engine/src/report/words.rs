@@ -43,7 +43,7 @@ pub fn entry(history: &History, entry: &Entry) -> String {
         Kind::Scene { title } => title.clone(),
         Kind::Heal => "heal all faults".into(),
         Kind::Converged { after_ms } => format!("converged, {} after the heal", seconds(*after_ms)),
-        Kind::Failed { check, what } => format!("FAILED {check}: {what}"),
+        Kind::Failed { check, what } => format!("FAILS {check}: {what}"),
     }
 }
 

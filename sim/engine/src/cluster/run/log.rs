@@ -112,7 +112,7 @@ impl Log {
         let mut sender = None;
         let (event, occasion) = match event {
             Some(Event::Begins) => ("starts".into(), "at startup".into()),
-            Some(Event::Tick) => ("handles a timer".into(), "after a timer".into()),
+            Some(Event::Tick) => ("handles a timer".into(), "after a timer fired".into()),
             Some(Event::Written) => ("completes its write".into(), "after a write".into()),
             None => ("gets a write error".into(), "after a write error".into()),
             Some(Event::Call { call, .. }) => (format!("receives the request {call:?}"), format!("after {call:?}")),
