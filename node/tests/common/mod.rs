@@ -9,7 +9,6 @@ pub mod smtp;
 pub mod solo;
 pub mod trio;
 
-use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
