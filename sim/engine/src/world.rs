@@ -1,15 +1,18 @@
 //! The two traits through which the engine drives the system under test: a world that runs plans, and its plans.
 
+pub(crate) mod exploration;
+
 use std::fmt;
 use std::ops::{AddAssign, Range};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use self::exploration::{Branch, Exploration, Outline};
+use crate::chance::KeyedRng;
 use crate::failure::Failure;
 use crate::history::{Details, History};
 use crate::report::story::{Sentence, story_with_writes};
-use crate::search::{Branch, Exploration};
 
 /// A simulated world, with a planted bug or without one. In one build the same plan has to give the same run, on every machine.
 pub trait World: Clone + Send + Sync {
@@ -90,9 +93,26 @@ pub trait World: Clone + Send + Sync {
     /// The default keeps the steps and replaces the seed.
     fn branch(&self, from: &Branch<'_, Self::Plan>) -> Option<Self::Plan> {
         let mut plan = from.plan.clone();
-        // TOML integers are signed.
-        plan.reseed(from.rng.word() >> 1);
+        plan.reseed(from.rng.word() >> 32);
         Some(plan)
+    }
+
+    /// Describes a plan without running it. If plans have features, the search generates several candidates for each
+    /// run, and runs the one with the most rare features for its cost.
+    ///
+    /// The default has no features, so the search runs every plan that it generates.
+    fn outline(&self, plan: &Self::Plan) -> Outline {
+        let _ = plan;
+        Outline::new(1)
+    }
+
+    /// Generates a candidate for a run of the search that branches from no earlier run. The candidates that compete
+    /// for one run have the same `seed` and a different `rng`.
+    ///
+    /// The default is the plan that [`World::draw`] generates from a random seed.
+    fn candidate(&self, seed: u64, rng: KeyedRng) -> Self::Plan {
+        let _ = seed;
+        self.draw(rng.word() >> 32)
     }
 }
 

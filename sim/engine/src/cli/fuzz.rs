@@ -53,7 +53,7 @@ pub struct Fuzz {
     json: bool,
 }
 
-fn jobs(text: &str) -> Result<NonZeroUsize, String> {
+pub(super) fn jobs(text: &str) -> Result<NonZeroUsize, String> {
     let jobs = text.parse().ok().filter(|jobs: &NonZeroUsize| jobs.get() <= MAX_JOBS);
     jobs.ok_or_else(|| format!("the number of threads must be between 1 and {MAX_JOBS}"))
 }

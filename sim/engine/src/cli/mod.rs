@@ -12,6 +12,7 @@ mod fuzz;
 mod history;
 mod merge;
 mod replay;
+mod search;
 mod shrink;
 mod source;
 
@@ -27,6 +28,7 @@ pub use fuzz::Fuzz;
 pub use history::ExportHistory;
 pub use merge::Merge;
 pub use replay::{Replay, Timeline};
+pub use search::Search;
 pub use shrink::{Shrink, Shrinking};
 pub use source::{Source, text_of};
 
@@ -100,6 +102,8 @@ struct Arguments {
 enum Verb {
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
     Fuzz(Fuzz),
+    /// Searches for failures, guided by coverage, and saves the plan of each.
+    Search(Search),
     /// Combines the output of `fuzz --json` from several machines.
     Merge(Merge),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
@@ -126,7 +130,7 @@ enum Verb {
 
 /// Reads the command line, runs the command in this world, and returns its exit code.
 ///
-/// `fuzz` and `determinism` start this program again with other arguments, so call this from the program's `main`.
+/// `fuzz`, `search` and `determinism` start this program again with other arguments, so call this from the program's `main`.
 pub fn main(world: &impl World) -> ExitCode {
     let arguments = Arguments::parse();
     let Some(world) = world.with_bug(arguments.bug.as_deref()) else {
@@ -138,6 +142,7 @@ pub fn main(world: &impl World) -> ExitCode {
     };
     let done = match arguments.verb {
         Verb::Fuzz(fuzz) => fuzz.run_and_confirm(&world),
+        Verb::Search(search) => search.run_and_confirm(&world),
         Verb::Merge(merge) => merge.run(),
         Verb::Replay(replay) => replay.run(&world),
         Verb::Timeline(timeline) => timeline.run(&world),

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::scenario::{Scenario, selection};
+use super::scenario::{Scenario, file_argument, selection};
 use super::work::Run;
 use crate::failure::sentence;
 use crate::world::World;
@@ -89,16 +89,26 @@ pub fn confirm(world: &impl World, scenario: Option<&Scenario>, run: &Run, elaps
     if let Some(changed) = changed() {
         return changed;
     }
-    let arguments = [vec!["replay".into()], selection(scenario, run.seed), world.arguments(), vec!["--json".into()]];
-    let (status, output) = match run_again(&arguments.concat(), TIMEOUT + elapsed * TIMEOUT_FACTOR) {
-        Ok(ended) => ended,
-        Err(error) => return Confirmation::Unavailable(error.to_string()),
-    };
-    // The system under test may print lines of its own.
-    match output.lines().rev().find_map(|line| serde_json::from_str::<Outcome>(line).ok()) {
-        Some(replay) => changed().unwrap_or_else(|| Outcome::of(run).compare(&replay)),
-        None => Confirmation::Unavailable(format!("the replay printed no result ({status})")),
+    match replay(world, selection(scenario, run.seed), elapsed) {
+        Ok(replay) => changed().unwrap_or_else(|| Outcome::of(run).compare(&replay)),
+        Err(reason) => Confirmation::Unavailable(reason),
     }
+}
+
+/// Runs this program's `replay` command for the file of a failed run that took `elapsed`, and compares the outcomes.
+pub fn confirm_file(world: &impl World, file: &Path, run: &Run, elapsed: Duration) -> Confirmation {
+    let replay = replay(world, vec![file_argument(file)], elapsed);
+    replay.map_or_else(Confirmation::Unavailable, |replay| Outcome::of(run).compare(&replay))
+}
+
+/// Replays the plan that these arguments select in a fresh process.
+fn replay(world: &impl World, selection: Vec<String>, elapsed: Duration) -> Result<Outcome, String> {
+    let arguments = [vec!["replay".into()], selection, world.arguments(), vec!["--json".into()]];
+    let ended = run_again(&arguments.concat(), TIMEOUT + elapsed * TIMEOUT_FACTOR);
+    let (status, output) = ended.map_err(|error| error.to_string())?;
+    // The system under test may print lines of its own.
+    let outcome = output.lines().rev().find_map(|line| serde_json::from_str(line).ok());
+    outcome.ok_or_else(|| format!("the replay printed no result ({status})"))
 }
 
 /// Runs this program with other arguments, and returns its exit status and its standard output.

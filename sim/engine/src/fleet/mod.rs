@@ -15,7 +15,7 @@ mod steps;
 mod summary;
 mod work;
 
-pub(crate) use confirm::{Confirmation, Outcome};
+pub(crate) use confirm::{Confirmation, Outcome, confirm_file};
 pub(crate) use determinism::Program;
 pub(crate) use interrupt::{INTERRUPTED, Interrupt};
 pub(crate) use keep::Kept;
@@ -30,6 +30,6 @@ pub(crate) use seeds::Shard;
 pub use steps::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 pub(crate) use summary::summary;
 pub use work::named;
-pub(crate) use work::{Done, Order, run, run_one, run_plan};
+pub(crate) use work::{Done, Order, Run, run, run_one, run_plan};
 
 pub use crate::panics::quietly;

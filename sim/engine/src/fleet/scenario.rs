@@ -69,7 +69,7 @@ pub fn replay_file(world: &impl World, file: &Path, seed: Option<u64>) -> String
 }
 
 /// A path as an argument that cannot be mistaken for a seed or an option.
-fn file_argument(file: &Path) -> String {
+pub(super) fn file_argument(file: &Path) -> String {
     let path = file.display().to_string();
     if path.starts_with('-') || path.bytes().all(|byte| byte.is_ascii_digit()) { format!("./{path}") } else { path }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 
+use super::Verdict;
 use crate::chance::KeyedRng;
-use crate::world::Verdict;
 
 /// The maximum number of coverage points of one run. Later points are ignored.
 const MAX_POINTS: usize = 1 << 14;
@@ -108,6 +108,25 @@ impl<'a, P> Branch<'a, P> {
         let later = || self.moments.iter().filter(|moment| moment.at_ms >= self.at_ms);
         let window = (later().count() as u64).min(2 << rng.at(0).below(9));
         later().nth(rng.at(1).below(window) as usize).copied()
+    }
+}
+
+/// What is known about a plan before it runs: its features, and an estimate of its cost.
+#[derive(Clone, Debug)]
+pub struct Outline {
+    pub(crate) features: Vec<u64>,
+    pub(crate) cost: u64,
+}
+
+impl Outline {
+    /// An outline without features. `cost` estimates the CPU time of a run, in any unit that all plans share.
+    pub fn new(cost: u64) -> Outline {
+        Outline { features: Vec::new(), cost: cost.max(1) }
+    }
+
+    /// Adds a feature, such as a kind of step or a pair of steps on one object. Duplicates count once.
+    pub fn add(&mut self, feature: impl Hash) {
+        self.features.push(fingerprint(feature));
     }
 }
 

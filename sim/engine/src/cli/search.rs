@@ -1,0 +1,317 @@
+//! The command `search`: runs a guided search on several threads, and saves the plan of each failure as a file.
+
+use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use anyhow::{Context as _, Result};
+use clap::{Args, value_parser};
+use serde::Serialize;
+
+use super::fuzz::jobs;
+use super::shrink::{Shrinking, budget};
+use super::{Ended, Misasked, NotReproduced, text_of};
+use crate::chance::KeyedRng;
+use crate::failure::sentence;
+use crate::fleet::{Confirmation, Interrupt, Run, Scenario, confirm_file, quietly, replay_file, run_plan};
+use crate::hunt::spent;
+use crate::report::{out, remark};
+use crate::search::Explorer;
+use crate::shrink::{Bound, shrink};
+use crate::span::Span;
+use crate::world::{Plan, Verdict, World};
+
+/// The time limit if neither `--budget` nor `--runs` is given.
+const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
+/// The time between two progress lines.
+const PROGRESS_EVERY: Duration = Duration::from_secs(5);
+
+/// Where to start, and when to stop.
+#[derive(Args)]
+pub struct Search {
+    /// A scenario to search around, such as plan.toml. Without it, the search starts from generated plans.
+    #[arg(value_name = "FILE")]
+    scenario: Option<PathBuf>,
+    /// The seed of the search. With one job, the same seed gives the same sequence of plans.
+    #[arg(long, value_name = "SEED", default_value_t = 0)]
+    from: u64,
+    /// The number of threads, each with its own search. Defaults to the number of CPU cores.
+    #[arg(long, value_name = "N", value_parser = jobs)]
+    jobs: Option<NonZeroUsize>,
+    /// Starts no new runs after this much time, such as 60s or 10m. Defaults to 60s unless --runs is given.
+    #[arg(long, value_parser = budget)]
+    budget: Option<Span>,
+    /// Starts no new runs after this many.
+    #[arg(long, value_name = "MAX", value_parser = value_parser!(u64).range(1..))]
+    runs: Option<u64>,
+    /// Stops after this many different invariants have failed. Only the first failure of each is saved.
+    #[arg(long, value_name = "MAX", default_value_t = 1, value_parser = value_parser!(u64).range(1..))]
+    failures: u64,
+    /// The directory for the shrunk plans of failures, which are named CHECK-HASH.toml.
+    #[arg(long, value_name = "DIR", default_value = "target/search")]
+    keep: PathBuf,
+    #[command(flatten)]
+    shrink: Shrinking,
+    /// Prints the results as JSON lines.
+    #[arg(long)]
+    json: bool,
+}
+
+/// A line of the JSON output.
+#[derive(Serialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+enum Line<'a> {
+    Found(&'a Found),
+    Searched { world: &'a str, from: u64, runs: u64, failed_runs: u64, points: u64, cpu_ms: u64, interrupted: bool },
+}
+
+/// A failure and its file.
+#[derive(Serialize)]
+struct Found {
+    check: &'static str,
+    at_ms: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<String>,
+    what: String,
+    kept: String,
+    steps: usize,
+    replay: String,
+    /// Absent if no fresh process replayed the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reproduced: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    divergence: Option<String>,
+    /// Warnings for standard error.
+    #[serde(skip)]
+    remarks: Vec<String>,
+}
+
+/// What the threads of a search share.
+struct Shared<'a, W> {
+    options: &'a Search,
+    world: &'a W,
+    /// The text of the scenario. Plans cannot be shared between threads.
+    scenario: Option<String>,
+    confirms: bool,
+    deadline: Option<Instant>,
+    interrupt: Interrupt,
+    stop: AtomicBool,
+    runs: AtomicU64,
+    failed_runs: AtomicU64,
+    /// The most coverage points that one thread has reached.
+    points: AtomicU64,
+    /// The CPU time of the search, without shrinking and replays.
+    cpu_us: AtomicU64,
+    /// The checks that have failed.
+    checks: Mutex<BTreeSet<&'static str>>,
+}
+
+impl Search {
+    /// Searches in this world. It starts no process, so any program or test can call it.
+    pub fn run<W: World>(&self, world: &W) -> Result<Ended> {
+        self.search(world, false)
+    }
+
+    /// Searches in this world, and replays the file of each failure in a fresh process. The running program must offer
+    /// `replay`, as for [`Fuzz::run_and_confirm`](super::Fuzz::run_and_confirm).
+    pub fn run_and_confirm<W: World>(&self, world: &W) -> Result<Ended> {
+        self.search(world, true)
+    }
+
+    fn search<W: World>(&self, world: &W, confirms: bool) -> Result<Ended> {
+        let read = |file: &PathBuf| {
+            let text = text_of(file)?;
+            Scenario::new(world, file, text.clone()).map(|_| text).map_err(Misasked)
+        };
+        let scenario = self.scenario.as_ref().map(read).transpose()?;
+        fs::create_dir_all(&self.keep).map_err(|error| Misasked(format!("{}: {error}", self.keep.display())))?;
+        let budget = self.budget.map(|Span(budget)| budget).or(self.runs.is_none().then_some(DEFAULT_BUDGET));
+        let shared = Shared {
+            options: self,
+            world,
+            scenario,
+            confirms,
+            deadline: budget.map(|budget| Instant::now() + budget),
+            interrupt: Interrupt::listen()?,
+            stop: AtomicBool::default(),
+            runs: AtomicU64::default(),
+            failed_runs: AtomicU64::default(),
+            points: AtomicU64::default(),
+            cpu_us: AtomicU64::default(),
+            checks: Mutex::default(),
+        };
+        let found = quietly(|| shared.run_jobs())?;
+        shared.print_totals()?;
+        match found.iter().filter(|found| found.reproduced == Some(false)).count() {
+            0 if !found.is_empty() => Ok(Ended::Badly),
+            0 if shared.interrupt.came() => Ok(Ended::Interrupted),
+            0 => Ok(Ended::Well),
+            count => Err(NotReproduced(count).into()),
+        }
+    }
+
+    fn print(&self, found: &Found) -> Result<()> {
+        if self.json {
+            writeln!(out(), "{}", serde_json::to_string(&Line::Found(found))?)?;
+        } else {
+            let failure = sentence(found.check, found.at_ms, found.node.as_deref(), &found.what);
+            writeln!(out(), "{}\n  {failure}", found.replay)?;
+            if let Some(how) = &found.divergence {
+                writeln!(out(), "  SIMULATOR BUG: this failure does not reproduce in a fresh process: {how}")?;
+            }
+        }
+        found.remarks.iter().for_each(|line| remark(&format!("  {line}")));
+        Ok(())
+    }
+}
+
+impl<W: World> Shared<'_, W> {
+    /// Runs the threads, and prints each failure as soon as it is saved.
+    fn run_jobs(&self) -> Result<Vec<Found>> {
+        let jobs = self.options.jobs.or(thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
+        thread::scope(|scope| {
+            let (sender, results) = mpsc::channel();
+            for job in 0..jobs as u64 {
+                let sender = sender.clone();
+                scope.spawn(move || self.work(job, &sender));
+            }
+            drop(sender);
+            let mut all = Vec::new();
+            loop {
+                match results.recv_timeout(PROGRESS_EVERY) {
+                    Ok(found) => {
+                        let printed = found.and_then(|found| self.options.print(&found).map(|()| found));
+                        all.push(printed.inspect_err(|_| self.stop.store(true, Relaxed))?);
+                    }
+                    Err(RecvTimeoutError::Timeout) => remark(&self.totals()),
+                    Err(RecvTimeoutError::Disconnected) => return Ok(all),
+                }
+            }
+        })
+    }
+
+    fn work(&self, job: u64, results: &Sender<Result<Found>>) {
+        let from = self.options.from;
+        let start = if job == 0 { from } else { KeyedRng::of(from, job).word() };
+        let mut explorer = match self.scenario.as_ref().and_then(|text| W::Plan::read("", text).ok()) {
+            Some(scenario) => Explorer::around(self.world, start, scenario),
+            None => Explorer::new(self.world, start),
+        };
+        while self.claim_run() {
+            let (before, begun) = (spent(), Instant::now());
+            let (plan, verdict) = explorer.run_next();
+            self.cpu_us.fetch_add(spent().saturating_sub(before).as_micros() as u64, Relaxed);
+            self.points.fetch_max(explorer.points(), Relaxed);
+            if let Some(check) = verdict.failure.as_ref().map(|failure| failure.check)
+                && self.claim_failure(check)
+                && results.send(self.save(check, plan, verdict, begun.elapsed())).is_err()
+            {
+                return;
+            }
+        }
+    }
+
+    /// Counts another run, unless a limit is reached.
+    fn claim_run(&self) -> bool {
+        let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);
+        let next = |runs: u64| (runs < self.options.runs.unwrap_or(u64::MAX)).then_some(runs + 1);
+        !(is_late || self.stop.load(Relaxed) || self.interrupt.came())
+            && self.runs.fetch_update(Relaxed, Relaxed, next).is_ok()
+    }
+
+    /// Counts a failed run. Returns whether it is to be saved.
+    fn claim_failure(&self, check: &'static str) -> bool {
+        self.failed_runs.fetch_add(1, Relaxed);
+        let mut checks = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new = (checks.len() as u64) < self.options.failures && checks.insert(check);
+        self.stop.fetch_or(checks.len() as u64 >= self.options.failures, Relaxed);
+        is_new
+    }
+
+    /// Saves the plan of a failed run that took `elapsed`. The plan is written before it is shrunk, so that a second
+    /// Ctrl-C does not lose it. A failure that does not reproduce is not shrunk.
+    fn save(&self, check: &'static str, plan: W::Plan, verdict: Verdict, elapsed: Duration) -> Result<Found> {
+        let file =
+            self.options.keep.join(format!("{check}-{:.8}.toml", blake3::hash(plan.text().as_bytes()).to_hex()));
+        let mut run = Run { seed: 0, node: None, verdict };
+        let mut confirmation = self.write(&file, &plan, &run, elapsed)?;
+        let (mut plan, mut remarks) = (plan, Vec::new());
+        if !matches!(confirmation, Some(Confirmation::Diverged(_))) {
+            if let Some(shrunk) = shrink_safely(self.world, &plan, self.options.shrink.bound(self.world)) {
+                let limit = shrunk.limit.map_or(String::new(), |limit| format!(" ({limit})"));
+                remarks.push(format!("shrunk from {} to {} steps{limit}", plan.acts(), shrunk.plan.acts()));
+                plan = shrunk.plan;
+            }
+            // The plan as it is read back, so that the failure names the lines of the file.
+            let written = W::Plan::read("", &plan.text()).unwrap_or_else(|_| plan.clone());
+            let again = run_plan(self.world, 0, || written);
+            if again.verdict.failure.is_some() {
+                run = again;
+            }
+            confirmation = self.write(&file, &plan, &run, elapsed)?;
+        }
+        let (reproduced, divergence) = match confirmation {
+            Some(Confirmation::Reproduced) => (Some(true), None),
+            Some(Confirmation::Diverged(how)) => (Some(false), Some(how)),
+            Some(Confirmation::Unavailable(reason)) => {
+                remarks.push(format!("the failure could not be confirmed in a fresh process: {reason}"));
+                (None, None)
+            }
+            None => (None, None),
+        };
+        let failure = run.verdict.failure.context("the run has failed")?;
+        Ok(Found {
+            check: failure.check,
+            at_ms: failure.at_ms,
+            node: run.node,
+            what: failure.what,
+            kept: file.display().to_string(),
+            steps: plan.acts(),
+            replay: replay_file(self.world, &file, None),
+            reproduced,
+            divergence,
+            remarks,
+        })
+    }
+
+    /// Writes the plan of a run, and replays the file in a fresh process if failures are confirmed.
+    fn write(&self, file: &Path, plan: &W::Plan, run: &Run, elapsed: Duration) -> Result<Option<Confirmation>> {
+        fs::write(file, plan.text()).with_context(|| format!("cannot write {}", file.display()))?;
+        Ok(self.confirms.then(|| confirm_file(self.world, file, run, elapsed)))
+    }
+
+    fn totals(&self) -> String {
+        let [runs, failed, points, cpu_us] =
+            [&self.runs, &self.failed_runs, &self.points, &self.cpu_us].map(|count| count.load(Relaxed));
+        format!("{runs} runs in {:.1} CPU-s, {points} coverage points, {failed} failed", cpu_us as f64 / 1e6)
+    }
+
+    fn print_totals(&self) -> Result<()> {
+        let interrupted = self.interrupt.came();
+        if !self.options.json {
+            let suffix = if interrupted { " (interrupted)" } else { "" };
+            return Ok(writeln!(out(), "{} mode: {}{suffix}", self.world.mode_name(), self.totals())?);
+        }
+        let line = Line::Searched {
+            world: self.world.name(),
+            from: self.options.from,
+            runs: self.runs.load(Relaxed),
+            failed_runs: self.failed_runs.load(Relaxed),
+            points: self.points.load(Relaxed),
+            cpu_ms: self.cpu_us.load(Relaxed) / 1000,
+            interrupted,
+        };
+        Ok(writeln!(out(), "{}", serde_json::to_string(&line)?)?)
+    }
+}
+
+/// Shrinks a plan. `None` if it does not fail again, or if the simulation panics.
+fn shrink_safely<W: World>(world: &W, plan: &W::Plan, bound: Bound) -> Option<crate::shrink::Shrunk<W::Plan>> {
+    std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| shrink(world, plan, bound))).ok().flatten()
+}

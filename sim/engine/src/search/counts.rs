@@ -1,0 +1,24 @@
+//! Counts fingerprints in a table of fixed size, so that memory stays bounded however long a search runs.
+
+/// The number of counters. Fingerprints that share a counter look more common than they are.
+const SLOTS: usize = 1 << 20;
+
+/// How often each fingerprint was seen, up to `u16::MAX`.
+pub struct Counts(Vec<u16>);
+
+impl Default for Counts {
+    fn default() -> Counts {
+        Counts(vec![0; SLOTS])
+    }
+}
+
+impl Counts {
+    pub fn get(&self, fingerprint: u64) -> u16 {
+        self.0[fingerprint as usize % SLOTS]
+    }
+
+    pub fn add(&mut self, fingerprint: u64) {
+        let count = &mut self.0[fingerprint as usize % SLOTS];
+        *count = count.saturating_add(1);
+    }
+}
