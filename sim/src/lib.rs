@@ -9,6 +9,7 @@ pub mod checks;
 pub mod cli;
 pub mod coverage;
 pub mod errands;
+mod guidance;
 pub mod history;
 pub mod hunt;
 pub mod measure;

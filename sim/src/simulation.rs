@@ -2,13 +2,15 @@
 
 use clap::ValueEnum;
 use symbolon_engine::fleet::{STEPS_MISSING_TARGET, STEPS_TOTAL};
+use symbolon_engine::search::{Branch, Exploration, Outline};
 use symbolon_engine::shrink::Bound;
-use symbolon_engine::{Bug, Build, Inspection, Reseed, RunMode, Step};
+use symbolon_engine::{Bug, Build, Inspection, KeyedRng, Reseed, RunMode, Step};
 
 use crate::coverage::Situation;
+use crate::guidance::{Probe, outline};
 use crate::mutants::CATALOGUE;
 use crate::plan::patterns::Origin;
-use crate::plan::{Plan, draw, draw_busy, draw_codes, draw_everyday, draw_everyday_http};
+use crate::plan::{Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http};
 use crate::worlds::quick::{self, Planted};
 use crate::worlds::{Cannot, whole};
 
@@ -123,7 +125,7 @@ impl symbolon_engine::World for Simulation {
             World::Whole if seed % 10 == 5 => draw_everyday_http(seed),
             World::Whole => draw_busy(seed),
         };
-        Plan { origin: Origin { is_turmoil: self.world == World::Whole, planted: self.planted }, ..plan }
+        Plan { origin: self.origin(), ..plan }
     }
 
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
@@ -153,8 +155,34 @@ impl symbolon_engine::World for Simulation {
         let details = std::mem::take(&mut verdict.details);
         Inspection::new(engine_verdict(verdict, Vec::new()), details)
     }
+
+    fn explore(&self, plan: &Plan) -> Exploration {
+        let probe = Probe::new(plan);
+        let run = if self.world == World::Quick { quick::run_with_check } else { whole::run_with_check };
+        let verdict = run(plan, self.planted, "coverage", Box::new(probe.clone()));
+        probe.finish(engine_verdict(verdict, Vec::new()))
+    }
+
+    fn branch(&self, from: &Branch<'_, Plan>) -> Option<Plan> {
+        Some(Plan { origin: self.origin(), ..branch(from, self.world == World::Whole) })
+    }
+
+    fn outline(&self, plan: &Plan) -> Outline {
+        outline(plan, self.world == World::Whole)
+    }
+
+    fn candidate(&self, seed: u64, rng: KeyedRng) -> Plan {
+        Plan { origin: self.origin(), ..draw_candidate(seed, rng, self.world == World::Whole) }
+    }
 }
 
+impl Simulation {
+    fn origin(&self) -> Origin {
+        Origin { is_turmoil: self.world == World::Whole, planted: self.planted }
+    }
+}
+
+/// Converts the result of a run to the engine's type.
 fn engine_verdict(verdict: quick::Verdict, steps: Vec<Step>) -> symbolon_engine::Verdict {
     let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.times(*situation)));
     let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];

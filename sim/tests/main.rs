@@ -24,6 +24,7 @@ mod recording_live;
 mod recording_scenario;
 mod run_command;
 mod scenario_seeds;
+mod search;
 mod shrinking;
 mod tour;
 mod turmoil_messages;

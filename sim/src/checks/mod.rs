@@ -184,6 +184,14 @@ impl Checks {
         Checks { all, watching, log: Log::default(), stood: false, failure: None }
     }
 
+    /// Adds a check after all others.
+    pub fn add(&mut self, name: &'static str, check: Box<dyn Check>) {
+        for kind in (0..Kinds::COUNT).filter(|kind| check.watches().holds(*kind)) {
+            self.watching[kind].push(self.all.len());
+        }
+        self.all.push((name, check));
+    }
+
     /// Passes an observation to all checks that watch its kind. Only the first failure is kept.
     pub fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) {
         if self.failure.is_some() {

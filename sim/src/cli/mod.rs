@@ -16,7 +16,7 @@ use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
 pub use symbolon_engine::cli::Ended;
 use symbolon_engine::cli::{
-    Determinism, Explain, ExportHistory, Fuzz, Merge, Replay, Shrink, Steps, Timeline, Traces, exit,
+    Determinism, Explain, ExportHistory, Fuzz, Merge, Replay, Search, Shrink, Steps, Timeline, Traces, exit,
 };
 
 use crate::simulation::{Simulation, World};
@@ -36,6 +36,8 @@ enum Verb {
     Run(run::RunOptions),
     /// Runs many seeds, with generated plans or one scenario, and prints the command that reproduces each failure.
     Fuzz(In<Fuzz>),
+    /// Searches for failures, guided by coverage, and saves the plan of each.
+    Search(In<Search>),
     /// Combines the output of `fuzz --json` from several machines.
     Merge(Merge),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
@@ -99,6 +101,7 @@ pub fn main() -> ExitCode {
     let done = match arguments.verb {
         Verb::Run(run) => run::run(&run),
         Verb::Fuzz(fuzz) => fuzz.run(Fuzz::run_and_confirm),
+        Verb::Search(search) => search.run(Search::run_and_confirm),
         Verb::Merge(merge) => merge.run_with_mode_names(World::mode_of),
         Verb::Replay(replay) => replay.run(Replay::run),
         Verb::Timeline(timeline) => timeline.run(Timeline::run),

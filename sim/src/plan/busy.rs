@@ -38,9 +38,14 @@ pub fn draw_busy_for(seed: u64, count: usize) -> Plan {
     with_callers(draw_for(seed, count))
 }
 
-fn with_callers(mut plan: Plan) -> Plan {
+fn with_callers(plan: Plan) -> Plan {
+    let count = KeyedRng::of(plan.seed, BUSY).at(0).between(REQUESTS.0, REQUESTS.1);
+    with_requests(plan, count)
+}
+
+/// Adds busy callers that make `count` requests.
+pub(super) fn with_requests(mut plan: Plan, count: u64) -> Plan {
     let (chance, nodes) = (KeyedRng::of(plan.seed, BUSY), plan.nodes.len() as u64);
-    let count = chance.at(0).between(REQUESTS.0, REQUESTS.1);
     let steps = (0..APPS).flat_map(|app| register(chance.at(1).at(app), app, nodes));
     let steps = steps.chain((0..count).map(|number| request(chance.at(2).at(number), number, nodes)));
     let (link, of_the_link) = link(&plan);

@@ -52,7 +52,6 @@ pub fn draw(seed: u64) -> Plan {
 pub fn draw_for(seed: u64, count: usize) -> Plan {
     let root = KeyedRng::of(seed, 0);
     let nodes = count as u64;
-    let (gossip, tokens) = pace(root.at(PACE));
     let mut steps = workload::clients(root.at(WORK), nodes);
     steps.extend(workload::users(root.at(PEOPLE), nodes));
     steps.extend(workload::collections(root.at(PLAIN), nodes));
@@ -64,6 +63,14 @@ pub fn draw_for(seed: u64, count: usize) -> Plan {
     steps.extend(players::devices(root.at(DEVICES), nodes));
     steps.extend(invited::invited(root.at(INVITED), nodes));
     steps.extend(super::recovery::disasters(seed, nodes));
+    storm(seed, count, steps)
+}
+
+/// Completes these requests and faults to the plan of a seed: draws its settings, its clocks and its changes of
+/// membership.
+pub(super) fn storm(seed: u64, count: usize, mut steps: Vec<Step>) -> Plan {
+    let (root, nodes) = (KeyedRng::of(seed, 0), count as u64);
+    let (gossip, tokens) = pace(root.at(PACE));
     set_apart(&mut steps);
     let healing = if root.at(CORE).permille(120) { nodes - 1 } else { 0 };
     let guest = root.at(GUEST);
@@ -177,7 +184,7 @@ pub(super) fn step(at_ms: u64, on: u64, verb: Verb) -> Step {
 
 /// Draws faults from the families that are on. If any family is on there are at least `LEAST` faults, so that some of
 /// them coincide.
-fn faults(chance: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn faults(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     const FAMILIES: u64 = 14;
     const LEAST: u64 = 6;
     let on: Vec<u64> = (0..FAMILIES).filter(|family| chance.at(*family).permille(350)).collect();
@@ -188,7 +195,7 @@ fn faults(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     (0..count).flat_map(|n| fault(chance.at(1000 + n), n, nodes, &on)).collect()
 }
 
-fn fault(draw: KeyedRng, number: u64, nodes: u64, families: &[u64]) -> Vec<Step> {
+pub(super) fn fault(draw: KeyedRng, number: u64, nodes: u64, families: &[u64]) -> Vec<Step> {
     let on = draw.at(1).below(nodes);
     let at_ms = draw.at(2).between(FIRST_MS, STORM_MS - 1000);
     let lasts = Some(Span::of_ms(draw.at(3).between(50, 4000)));
@@ -223,7 +230,7 @@ fn fault(draw: KeyedRng, number: u64, nodes: u64, families: &[u64]) -> Vec<Step>
 
 /// In 3 % of plans an attacker has the keys of a member, and sends lies. The attacker never sends two nodes different
 /// changes with the same id, because nothing could repair that.
-fn lies(chance: KeyedRng, nodes: u64) -> Vec<Step> {
+pub(super) fn lies(chance: KeyedRng, nodes: u64) -> Vec<Step> {
     if nodes < 3 || !chance.permille(30) {
         return Vec::new();
     }

@@ -7,7 +7,9 @@
 //! previous one has ended. Whatever a step makes gets a name in the plan (`create-client = "shop"`), and the world
 //! remembers what the name stands for.
 
+mod branch;
 mod busy;
+mod candidates;
 mod check;
 mod codes;
 mod dependencies;
@@ -40,7 +42,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use branch::branch;
 pub use busy::{draw_busy, draw_busy_for};
+pub use candidates::draw_candidate;
 pub use codes::draw_codes;
 pub use draw::{draw, draw_for};
 pub use everyday::{MEET_MS, draw_everyday};

@@ -74,7 +74,7 @@ const TESTBED: Layers = &[
     &["cli"],
     &["bench", "hunt", "measure"],
     &["report", "simulation"],
-    &["mutants"],
+    &["guidance", "mutants"],
     &["worlds"],
     &["checks", "errands"],
     &["history"],
@@ -85,6 +85,7 @@ const TESTBED: Layers = &[
 
 const ENGINE_LAYERS: Layers = &[
     &["cli", "cluster", "testing"],
+    &["search"],
     &["debugger", "explain", "fleet", "hunt"],
     &["branch", "shrink"],
     &["world"],

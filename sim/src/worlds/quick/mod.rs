@@ -21,7 +21,7 @@ mod world;
 pub use super::planted::Planted;
 pub use super::stage::end::Verdict;
 pub use asker::Asker;
-pub use run::{inspect, play, run, run_planted, sense, tell, watch};
+pub use run::{inspect, play, run, run_planted, run_with_check, sense, tell, watch};
 pub(in crate::worlds) use world::name;
 
 use super::Cannot;

@@ -49,6 +49,13 @@ pub fn watch(plan: &Plan, observer: &mut dyn Check) -> Verdict {
     finish(&mut world)
 }
 
+/// Runs a plan with an additional check, perhaps with a planted bug.
+pub fn run_with_check(plan: &Plan, planted: Option<Planted>, name: &'static str, check: Box<dyn Check>) -> Verdict {
+    let mut world = QuickWorld::new(plan, planted, RunMode::Plain);
+    world.run.checks.add(name, check);
+    finish(&mut world)
+}
+
 /// Runs a plan, and describes its result in the names of the plan.
 pub fn sense(plan: &Plan) -> (Verdict, Sense) {
     let mut world = QuickWorld::new(plan, None, RunMode::Plain);

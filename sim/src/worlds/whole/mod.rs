@@ -34,7 +34,7 @@ pub use crypto::crypto;
 pub use gateway::{Gateway, PeerLinks};
 pub use join::join;
 pub use ldap::LdapConnection;
-pub use run::{Outcome, inspect, play, run, run_planted};
+pub use run::{Outcome, inspect, play, run, run_planted, run_with_check};
 pub(crate) use symbolon_server::http::route_list;
 pub(crate) use symbolon_server::mail::message::Message;
 

@@ -3,6 +3,7 @@
 use symbolon_engine::{Reseed, RunMode};
 
 use super::world::WholeWorld;
+use crate::checks::Check;
 use crate::model::Sense;
 use crate::plan::Plan;
 use crate::worlds::Step;
@@ -29,6 +30,14 @@ pub fn run(plan: &Plan) -> Outcome {
 
 pub fn run_planted(plan: &Plan, planted: Option<Planted>) -> Outcome {
     play(plan, planted, RunMode::Plain)
+}
+
+/// Runs a plan with an additional check, perhaps with a planted bug.
+pub fn run_with_check(plan: &Plan, planted: Option<Planted>, name: &'static str, check: Box<dyn Check>) -> Verdict {
+    let mut world = WholeWorld::new(plan, planted, RunMode::Plain);
+    world.run.checks.add(name, check);
+    let ended = end::play(&mut world, planted);
+    end::verdict(&mut world.run, ended, world.record.hash())
 }
 
 /// Runs a plan, perhaps reseeded, and records its history and details.

@@ -1,0 +1,121 @@
+//! Describes a plan before it runs: its settings, its kinds of steps, the order of steps on one object, and its cost.
+
+use std::collections::BTreeMap;
+
+use symbolon_engine::search::{Outline, fingerprint};
+
+use crate::checks::scans;
+use crate::plan::verb::{Kind, Name};
+use crate::plan::{Link, On, Plan, Step, Verb};
+
+/// A step is paired with this many earlier steps on the same object.
+const PAIRED: usize = 3;
+/// A setting is paired with this many steps, so that it weighs as much as they do.
+const SETTING_WEIGHT: usize = 8;
+/// A step is paired with a fault on its node that began at most this long before.
+const AFTER_FAULT_MS: u64 = 4_000;
+/// Generated plans stop all nodes during a wait of this length, so it costs nothing.
+const LONG_WAIT_MS: u64 = 300_000;
+
+/// The features and the estimated cost of a plan.
+pub fn outline(plan: &Plan, is_turmoil: bool) -> Outline {
+    let mut outline = Outline::new(cost_us(plan, is_turmoil));
+    let is_mixed = !plan.older.is_empty() || !plan.previous_release.is_empty();
+    let cluster = (plan.nodes.len().min(3), is_mixed, plan.tokens.codes as u8);
+    // The kinds of the earlier steps on each object.
+    let mut earlier: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
+    // The kind and the time of the latest fault on each node.
+    let mut faults: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
+    for step in plan.steps() {
+        let kind = kind(&step.verb);
+        if let (Some(at), On::One(node)) = (step.at, &step.on) {
+            let recent = faults.get(&fingerprint(node)).filter(|(_, at_ms)| at.ms() <= at_ms + AFTER_FAULT_MS);
+            recent.into_iter().for_each(|(fault, _)| outline.add(("after", fault, kind)));
+            if step.verb.is_fault() {
+                faults.insert(fingerprint(node), (kind, at.ms()));
+            }
+        }
+        outline.add(kind);
+        outline.add((kind, cluster));
+        for object in objects(step) {
+            let earlier = earlier.entry(object).or_default();
+            earlier.iter().rev().take(PAIRED).for_each(|before| outline.add((before, kind)));
+            earlier.retain(|before| *before != kind);
+            earlier.push(kind);
+        }
+    }
+    for setting in settings(plan).into_iter().flatten() {
+        plan.steps().take(SETTING_WEIGHT).for_each(|step| outline.add((setting, kind(&step.verb))));
+    }
+    outline
+}
+
+/// The settings in which a plan differs from most others.
+fn settings(plan: &Plan) -> [Option<&'static str>; 10] {
+    [
+        (plan.link != Link::None).then_some("a replica link"),
+        scans(plan).then_some("frames are scanned"),
+        plan.real_cryptography.then_some("real cryptography"),
+        (!plan.heals.is_empty()).then_some("a node never heals"),
+        (!plan.absent.is_empty()).then_some("a node starts late"),
+        (!plan.uninvited.is_empty()).then_some("a node is no member"),
+        (!plan.older.is_empty()).then_some("an older build"),
+        (!plan.previous_release.is_empty()).then_some("the previous release"),
+        plan.gossip.part_cells.map(|_| "deltas in parts"),
+        (plan.weather.truncated + plan.weather.bandwidth > 0).then_some("rare network faults"),
+    ]
+}
+
+/// The action of a step with its options, but without names, nodes and times.
+fn kind(verb: &Verb) -> u64 {
+    let options = match verb {
+        Verb::CreateClient(new) => fingerprint((new.auth as u8, new.app, new.asks, new.hears, new.without_pkce)),
+        Verb::Authorize(how) => fingerprint((how.allows, how.offline)),
+        Verb::Refresh(how) => fingerprint((how.stolen, how.lost)),
+        Verb::AnswerDevice(answer) => u64::from(answer.refuses),
+        Verb::UseLink(used) => u64::from(used.factor),
+        Verb::StepClock(step) => u64::from(step.by.0 < 0),
+        Verb::Forge(forge) => forge.what as u64,
+        Verb::Errand(errand) => errand.task as u64,
+        Verb::Wait(wait) => u64::from(wait.span.ms().max(1).ilog10()),
+        _ => 0,
+    };
+    fingerprint((verb.key(), options))
+}
+
+/// The objects on which a step acts. All faults act on one object, and so do all operations and waits.
+fn objects(step: &Step) -> Vec<u64> {
+    let user = match &step.verb {
+        Verb::Errand(_) | Verb::Wait(_) | Verb::SetClusterKey(_) => return vec![0],
+        verb if verb.kind() != Kind::Request => return vec![1],
+        Verb::Login(verb) => Some(&verb.user),
+        Verb::AddUser(verb) => Some(&verb.user),
+        Verb::SetPassword(verb) => Some(&verb.user),
+        Verb::DisableUser(verb) => Some(&verb.user),
+        Verb::EnableUser(verb) => Some(&verb.user),
+        Verb::DeleteUser(verb) => Some(&verb.user),
+        Verb::EndSessions(verb) => Some(&verb.user),
+        _ => None,
+    };
+    let named = step.verb.describe().action().names.into_iter().filter_map(|name| match name {
+        Name::Needs(kind, name) => Some(fingerprint((kind, name))),
+        Name::Makes(kind, name) => Some(fingerprint((kind, &*name))),
+        Name::Node(_) | Name::Port => None,
+    });
+    named.chain(user.map(fingerprint)).collect()
+}
+
+/// A rough estimate of the CPU time of a run. Only the ratios between plans matter.
+fn cost_us(plan: &Plan, is_turmoil: bool) -> u64 {
+    // In turmoil mode, every simulated second is expensive, even if nothing happens in it.
+    let (second_us, operation_us, request_us) = if is_turmoil { (2_500, 8_000, 150) } else { (50, 1_000, 40) };
+    let step_us = |step: &Step| match &step.verb {
+        Verb::Errand(_) => operation_us,
+        Verb::Wait(wait) if wait.span.ms() < LONG_WAIT_MS => wait.span.ms() / 5_000 * second_us,
+        _ => request_us,
+    };
+    let seconds = (plan.until.ms() + 3 * plan.gossip.heartbeat_ms()) / 1000;
+    let node_us = 500 + seconds * second_us + plan.steps().map(step_us).sum::<u64>();
+    let factor = if is_turmoil && plan.real_cryptography { 2 } else { 1 };
+    node_us * plan.nodes.len() as u64 * factor
+}

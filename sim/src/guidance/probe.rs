@@ -1,0 +1,155 @@
+//! Records the coverage points of a run: each kind of event, the condition of its node, and the event before it.
+
+use std::cell::RefCell;
+use std::mem::discriminant;
+use std::rc::Rc;
+
+use anyhow::Result;
+use symbolon_core::replica::Fact;
+use symbolon_core::state::View;
+use symbolon_engine::Verdict;
+use symbolon_engine::search::{Exploration, fingerprint};
+
+use crate::checks::{Check, Kinds, Log, Logged, Moment, Observation};
+use crate::plan::Plan;
+use crate::worlds::{Call, Heard};
+
+/// A node counts as just restarted for this long.
+const RESTARTED_MS: u64 = 1_000;
+
+/// A check that never fails. Its clones record into the same exploration.
+#[derive(Clone)]
+pub struct Probe(Rc<RefCell<State>>);
+
+struct State {
+    exploration: Exploration,
+    nodes: Vec<Node>,
+    /// Whether the plan is a sequence of operations. Its only moments are the responses that end them, because its
+    /// steps have no times, and no fault may interrupt them.
+    has_operations: bool,
+}
+
+#[derive(Clone, Default)]
+struct Node {
+    is_down: bool,
+    is_ready: bool,
+    is_caught_up: bool,
+    is_writing: bool,
+    restarted_ms: Option<u64>,
+    last_event: u64,
+}
+
+impl Probe {
+    pub fn new(plan: &Plan) -> Probe {
+        let (nodes, has_operations) = (vec![Node::default(); plan.nodes.len()], plan.has_errands());
+        Probe(Rc::new(RefCell::new(State { exploration: Exploration::default(), nodes, has_operations })))
+    }
+
+    /// Returns everything that was recorded, with the verdict of the run.
+    pub fn finish(self, verdict: Verdict) -> Exploration {
+        let mut exploration = std::mem::take(&mut self.0.borrow_mut().exploration);
+        exploration.verdict = verdict;
+        exploration
+    }
+}
+
+impl State {
+    fn event(&mut self, Moment { at_ms, node, plan }: Moment<'_>, event: u64) {
+        let is_peer_down = self.nodes.iter().enumerate().any(|(peer, state)| peer != node && state.is_down);
+        let state = &mut self.nodes[node];
+        let has_restarted = state.restarted_ms.is_some_and(|since_ms| at_ms < since_ms + RESTARTED_MS);
+        let condition = (state.is_ready, state.is_caught_up, has_restarted, is_peer_down, plan.is_current(node));
+        self.exploration.reach((0, event, condition), at_ms);
+        self.exploration.reach((1, event, std::mem::replace(&mut state.last_event, event)), at_ms);
+    }
+
+    fn publish(&mut self, node: usize, view: &View) {
+        let state = &mut self.nodes[node];
+        (state.is_ready, state.is_caught_up) = (view.readiness.is_ready(), view.is_caught_up);
+    }
+
+    /// Whether a fault may still be added at this time.
+    fn is_stormy(&self, moment: Moment<'_>) -> bool {
+        !self.has_operations && (moment.at_ms < moment.plan.until.ms() || moment.plan.until.ms() == 0)
+    }
+}
+
+impl Check for Probe {
+    fn watches(&self) -> Kinds {
+        let process = Kinds::BOOTED | Kinds::ENDED | Kinds::RECOVERY | Kinds::PUBLISHED | Kinds::NOTED;
+        process | Kinds::WROTE | Kinds::LANDED | Kinds::SENT | Kinds::JUDGED | Kinds::TOLD
+    }
+
+    fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        let (state, Moment { at_ms, node, .. }) = (&mut *self.0.borrow_mut(), moment);
+        let detail = match observation {
+            Observation::Wrote(_) | Observation::Landed(_) => {
+                let begins = matches!(observation, Observation::Wrote(_));
+                state.nodes[node].is_writing = begins;
+                if begins && state.is_stormy(moment) {
+                    state.exploration.wrote(node, at_ms);
+                }
+                return Ok(());
+            }
+            Observation::Sent(_) => {
+                if state.is_stormy(moment) {
+                    state.exploration.sent(node, at_ms);
+                }
+                return Ok(());
+            }
+            Observation::Published { after, .. } => {
+                state.publish(node, after);
+                return Ok(());
+            }
+            Observation::Booted { view, disk } => {
+                state.nodes[node].restarted_ms = state.nodes[node].is_down.then_some(at_ms);
+                state.nodes[node].is_down = false;
+                state.publish(node, view);
+                *disk as u64
+            }
+            Observation::Ended => {
+                state.nodes[node].is_down = true;
+                u64::from(std::mem::take(&mut state.nodes[node].is_writing))
+            }
+            Observation::Recovery(step) => *step as u64,
+            Observation::Judged { active, .. } => u64::from(*active),
+            Observation::Noted(fact) => fingerprint((discriminant(*fact), detail_of(fact))),
+            _ => 0,
+        };
+        state.event(moment, fingerprint((discriminant(observation), detail)));
+        Ok(())
+    }
+
+    fn heard(&mut self, moment: Moment<'_>, last: &Logged, _: &Log) -> Result<()> {
+        let state = &mut *self.0.borrow_mut();
+        if matches!(last.heard, Heard::Errand(_)) {
+            state.exploration.sent(moment.node, moment.at_ms);
+        }
+        state.event(moment, fingerprint(("accepted", discriminant(&last.call), discriminant(&last.heard))));
+        Ok(())
+    }
+
+    fn rejected(&mut self, moment: Moment<'_>, call: &Call, _: &str) -> Result<()> {
+        self.0.borrow_mut().event(moment, fingerprint(("rejected", discriminant(call))));
+        Ok(())
+    }
+}
+
+/// The fields of a fact that have few possible values.
+fn detail_of(fact: &Fact) -> u64 {
+    match fact {
+        Fact::Changed { request: name, .. }
+        | Fact::KeyStage { stage: name, .. }
+        | Fact::WrappingKey { how: name, .. }
+        | Fact::Impersonated { what: name, .. } => fingerprint(name),
+        Fact::Merged { full: flag, .. }
+        | Fact::PutBack { is_alone: flag, .. }
+        | Fact::Unconfirmed { is_alone: flag, .. }
+        | Fact::Superseded { stops: flag, .. } => u64::from(*flag),
+        Fact::Rejected { reason, .. } => fingerprint(reason),
+        Fact::RoundFailed { reason, .. } | Fact::PeerLost { reason, .. } => fingerprint(reason),
+        Fact::Readiness { reasons } => fingerprint(reasons),
+        Fact::Apart { reason } => fingerprint(reason),
+        _ => 0,
+    }
+}
