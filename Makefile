@@ -96,8 +96,8 @@ bench: build ## run the benchmarks; prints a table and writes target/bench/summa
 	$(SIM) bench
 
 .PHONY: mutants
-mutants: tools ## search for every mutant with fresh seeds, and shrink its plan; ARGS='--only floor-lost --json'
-	$(CARGO) run --locked --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(ARGS)
+mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and compare guided search on the ten slowest; ARGS='--only floor-lost --json'
+	$(CARGO) run --locked --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(or $(ARGS),--compare 10)
 
 .PHONY: sim
 sim: build ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=]; or any simulator command, ARGS='run …'

@@ -3,6 +3,9 @@
 //! A few bugs are so rare that random seeds would take too long, or appear only in the `whole` world. Each of those has
 //! a plan, and is counted separately.
 
+mod compare;
+
+use std::cmp::Reverse;
 use std::io::Write as _;
 use std::time::Duration;
 
@@ -38,6 +41,15 @@ pub struct Mutants {
     no_shrink: bool,
     #[command(flatten)]
     shrinking: Shrinking,
+    /// Then compares random and guided search on the N mutants that random search took longest to catch.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    compare: usize,
+    /// Compares random and guided search on these mutants, and skips the search for all others.
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', conflicts_with_all = ["only", "known", "list"])]
+    compare_only: Vec<Planted>,
+    /// The number of starts over which a comparison takes the median.
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1000))]
+    starts: u64,
     /// Prints one JSON object for each mutant.
     #[arg(long)]
     json: bool,
@@ -75,25 +87,35 @@ pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
     if !cfg!(feature = "mutants") {
         bail!(Misasked(mutants::NOT_BUILT.into()));
     }
+    if !arguments.compare_only.is_empty() {
+        let members = CATALOGUE.iter().filter(|member| arguments.compare_only.contains(&member.planted));
+        compare::compare(arguments, &members.collect::<Vec<_>>())?;
+        return Ok(Ended::Well);
+    }
     let wanted = |member: &&CatalogueEntry| arguments.only.is_none_or(|only| only == member.planted);
-    let (by_plan, by_seeds): (Vec<_>, Vec<_>) =
+    let (by_plan, by_seeds): (Vec<&CatalogueEntry>, Vec<_>) =
         CATALOGUE.iter().filter(wanted).partition(|member| member.directed().is_some());
-    let mut missed = 0;
+    let (mut missed, mut times) = (0, Vec::new());
     for (members, of) in [(by_seeds, "random seeds"), (by_plan, "dedicated scenarios")] {
         let mut caught = 0;
         for member in &members {
-            caught += usize::from(one(arguments, member)?);
+            let (is_caught, spent) = one(arguments, member)?;
+            caught += usize::from(is_caught);
+            times.extend(member.directed().is_none().then_some((Reverse(spent), *member)));
         }
         missed += members.len() - caught;
         if !arguments.json && !members.is_empty() {
             writeln!(out(), "{caught} of {} mutants caught by {of}\n", members.len())?;
         }
     }
+    times.sort_by_key(|(spent, _)| *spent);
+    let slowest: Vec<_> = times.into_iter().take(arguments.compare).map(|(_, member)| member).collect();
+    compare::compare(arguments, &slowest)?;
     Ok(if missed == 0 { Ended::Well } else { Ended::Badly })
 }
 
-/// Looks for one bug, and prints the result. Returns whether a check noticed the bug.
-fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<bool> {
+/// Looks for one bug, and prints the result. Returns whether a check noticed the bug, and the CPU time.
+fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<(bool, Duration)> {
     let (name, world, directed) = (member.name, member.world(), member.directed());
     let first = (!arguments.known).then_some(arguments.from);
     let hunt = quietly(|| crate::hunt::hunt(member, first, Duration::from_secs(arguments.seconds)));
@@ -104,7 +126,7 @@ fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<bool> {
             true => writeln!(out(), "{}", serde_json::to_string(&line)?)?,
             false => writeln!(out(), "{name:<26} NOT CAUGHT in {} runs, {cpu_s:.0} CPU-s", hunt.runs)?,
         }
-        return Ok(false);
+        return Ok((false, hunt.spent));
     };
     let bound = arguments.shrinking.bound(&world);
     let wanted = hunt.catch.as_ref().filter(|_| !arguments.no_shrink);
@@ -124,7 +146,7 @@ fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<bool> {
             ..line
         };
         writeln!(out(), "{}", serde_json::to_string(&line)?)?;
-        return Ok(true);
+        return Ok((true, hunt.spent));
     }
     let smaller = shrunk.map_or(String::new(), |shrunk| {
         let limit = shrunk.limit.map_or(String::new(), |limit| format!(" ({limit})"));
@@ -132,5 +154,5 @@ fn one(arguments: &Mutants, member: &CatalogueEntry) -> Result<bool> {
     });
     writeln!(out(), "{name:<26} {check:<12} {cpu_s:>8.2} CPU-s  {smaller}")?;
     writeln!(out(), "    {}\n    {failure}", command(&world, "replay", found))?;
-    Ok(true)
+    Ok((true, hunt.spent))
 }
