@@ -21,7 +21,7 @@ enum Moment<'a> {
     Paused(usize),
     Resumed(usize),
     Cut(usize),
-    Mended(usize),
+    Healed(usize),
 }
 
 impl Incident<'_> {
@@ -68,7 +68,7 @@ impl Incident<'_> {
                 Moment::Paused(node) => drop(lasting.insert((false, node), *moment)),
                 Moment::Resumed(node) => drop(lasting.remove(&(false, node))),
                 Moment::Cut(cut) => drop(lasting.insert((true, cut), *moment)),
-                Moment::Mended(cut) => drop(lasting.remove(&(true, cut))),
+                Moment::Healed(cut) => drop(lasting.remove(&(true, cut))),
             }
         }
         for (at_ms, moment) in lasting.into_values().map(|moment| (since_ms, moment)).chain(moments.split_off(first))
@@ -100,7 +100,7 @@ impl Incident<'_> {
         }
         for (place, cut) in self.links.cuts.iter().enumerate() {
             late.push((cut.start_ms(), Moment::Cut(place)));
-            late.extend(cut.to_ms().map(|to_ms| (to_ms, Moment::Mended(place))));
+            late.extend(cut.to_ms().map(|to_ms| (to_ms, Moment::Healed(place))));
         }
         let mut all: Vec<_> = [early, lines, late].into_iter().flatten().collect();
         all.sort_by_key(|(at_ms, _)| *at_ms);
@@ -170,7 +170,7 @@ impl Player<'_> {
                 let links = self.incident.links.cuts[cut].links.iter().copied().collect();
                 self.cuts.insert(cut, self.recorder.cut(None, links));
             }
-            Moment::Mended(cut) => self.recorder.mended(self.cuts.remove(&cut)),
+            Moment::Healed(cut) => self.recorder.mended(self.cuts.remove(&cut)),
         }
     }
 
