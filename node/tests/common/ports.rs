@@ -30,6 +30,7 @@ pub fn free_address() -> SocketAddr {
         let lock = |first| Some((first, UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?));
         let (first, socket) = PORTS.step_by(BLOCK.into()).find_map(lock).expect("a free block of ports");
         reserved.locks.push(socket);
-        reserved.unused = first..first + BLOCK;
+        // A server that also listens on UDP, such as a KDC, cannot use the port of the lock.
+        reserved.unused = first + 1..first + BLOCK;
     }
 }
