@@ -21,6 +21,7 @@ pub mod directory;
 pub mod error;
 pub mod groups;
 pub mod health;
+pub mod import;
 pub mod invitations;
 pub mod keys;
 pub mod mail;

@@ -1,0 +1,148 @@
+//! Users, groups and apps from another server, under `/api/admin/import`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use zeroize::Zeroizing;
+
+/// Records to import, in a form that is independent of their source.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Records {
+    /// The scopes. A scope that already exists is left as it is.
+    pub scopes: Vec<ImportedScope>,
+    /// The groups. Every group that a user or an app names must be listed here.
+    pub groups: Vec<ImportedGroup>,
+    /// The apps.
+    pub apps: Vec<ImportedApp>,
+    /// The users.
+    pub users: Vec<ImportedUser>,
+}
+
+/// A scope that imported apps request.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImportedScope {
+    /// The scope name.
+    pub name: String,
+    /// The description shown on the consent page.
+    pub description: String,
+}
+
+/// A group to import.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImportedGroup {
+    /// Where the record is in its file, for error messages, such as `users.csv, row 12`.
+    pub location: String,
+    /// The group name.
+    pub name: String,
+    /// The group's fields, as in the groups API.
+    pub profile: Map<String, Value>,
+}
+
+/// An app to import.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImportedApp {
+    /// Where the record is in its file, for error messages.
+    pub location: String,
+    /// The client ID.
+    pub client_id: String,
+    /// The client's fields, as in the clients API, without the access rule.
+    pub profile: Map<String, Value>,
+    /// The client secret, if the source stores it unhashed.
+    #[schemars(with = "Option<String>")]
+    pub secret: Option<Zeroizing<String>>,
+    /// The hash of the client secret, in any format that is accepted for passwords.
+    #[schemars(with = "Option<String>")]
+    pub secret_hash: Option<Zeroizing<String>>,
+    /// Whether all users have access. Otherwise, only the members of `groups` do.
+    pub everyone: bool,
+    /// The groups whose members have access.
+    pub groups: BTreeSet<String>,
+    /// Whether users must sign in with a second factor.
+    pub second_factor: bool,
+}
+
+/// A user to import.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImportedUser {
+    /// Where the record is in its file, for error messages.
+    pub location: String,
+    /// The username.
+    pub name: String,
+    /// The `sub` claim that apps received from the source. It does not have to be a UUID.
+    pub sub: Option<String>,
+    /// The `sub` claim by client ID, for apps that received a different one.
+    pub app_subjects: BTreeMap<String, String>,
+    /// The user's profile, as in the users API.
+    pub profile: Map<String, Value>,
+    /// The user's groups.
+    pub groups: BTreeSet<String>,
+    /// Whether the user is disabled.
+    pub disabled: bool,
+    /// Whether the user administered the source. This has no effect unless the import allows administrators.
+    pub administrator: bool,
+    /// The password, if the source stores it unhashed.
+    #[schemars(with = "Option<String>")]
+    pub password: Option<Zeroizing<String>>,
+    /// The password hash.
+    #[schemars(with = "Option<String>")]
+    pub password_hash: Option<Zeroizing<String>>,
+    /// The user's authenticator app.
+    pub totp: Option<ImportedTotp>,
+    /// The user's passkeys.
+    pub passkeys: Vec<ImportedPasskey>,
+    /// Why the user must not sign in until they receive a link, such as a second factor that cannot be imported.
+    pub needs_link: Option<String>,
+    /// The client IDs of the apps that the user must not use.
+    pub denied_apps: BTreeSet<String>,
+}
+
+/// The parameters of an authenticator app (RFC 6238).
+#[derive(Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ImportedTotp {
+    /// The shared secret, in base32 without padding.
+    #[schemars(with = "String")]
+    pub secret: Zeroizing<String>,
+    /// `SHA1`, `SHA256` or `SHA512`.
+    pub algorithm: String,
+    /// The number of digits in a code.
+    pub digits: u8,
+    /// The time step, in seconds.
+    pub period: u32,
+}
+
+/// A WebAuthn credential. Binary values are in base64url without padding.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImportedPasskey {
+    /// The name that the user gave it.
+    pub name: String,
+    /// The credential ID.
+    pub credential_id: String,
+    /// The public key, as a COSE key.
+    pub public_key: String,
+    /// The user handle that the authenticator stores.
+    pub user_handle: String,
+    /// The relying party ID, if the source records it.
+    pub rp_id: Option<String>,
+    /// Whether the source required it after the password, rather than offering it instead of one.
+    pub second_factor: bool,
+    /// Whether it may be copied to the user's other devices.
+    pub synced: bool,
+}
+
+/// Something about a record that the administrator must know: an error, or data that is not imported.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Note {
+    /// Where the record is in its file.
+    pub location: String,
+    /// What is wrong or omitted, and what to do about it. Never contains a secret.
+    pub message: String,
+}

@@ -1,0 +1,43 @@
+//! Converts the files that other identity providers export to the records of the import API.
+//!
+//! Each source has a module with a function `read`. Readers perform no I/O. They check the format of a file; the node
+//! checks names, hashes and conflicts with existing data.
+
+pub mod text;
+
+use symbolon_api::import::{Note, Records};
+use zeroize::Zeroizing;
+
+/// The maximum size of one import's files, after decompression.
+pub const MAX_BYTES: usize = 512 << 20;
+/// The maximum number of users in one import.
+pub const MAX_USERS: usize = 250_000;
+/// The number of errors after which a reader stops.
+pub const MAX_ERRORS: usize = 100;
+
+/// A file to import.
+pub struct File {
+    /// The file name, for error messages.
+    pub name: String,
+    /// The contents.
+    pub bytes: Zeroizing<Vec<u8>>,
+}
+
+/// The contents of a source's files.
+#[derive(Default)]
+pub struct Source {
+    /// What can be imported.
+    pub records: Records,
+    /// What is not imported, or is imported in a different form.
+    pub notes: Vec<Note>,
+    /// The name of the Keycloak realm.
+    pub realm: Option<String>,
+}
+
+/// The contents of the files, or at most [`MAX_ERRORS`] errors.
+pub type Parsed = Result<Source, Vec<Note>>;
+
+/// A note about the record at `location`.
+pub fn note(location: impl Into<String>, message: impl Into<String>) -> Note {
+    Note { location: location.into(), message: message.into() }
+}
