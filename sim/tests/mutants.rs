@@ -2,6 +2,7 @@
 //! shrink.
 
 use std::process::Command;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use symbolon_engine::World as _;
@@ -36,8 +37,18 @@ fn is_rare(member: &CatalogueEntry) -> bool {
 
 #[test]
 fn every_planted_bug_is_caught() {
+    let next = AtomicUsize::new(0);
+    let remaining = || std::iter::from_fn(|| CATALOGUE.get(next.fetch_add(1, Ordering::Relaxed)));
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| assert_caught(remaining()));
+        }
+    });
+}
+
+fn assert_caught(members: impl Iterator<Item = &'static CatalogueEntry>) {
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
-    for member in CATALOGUE {
+    for member in members {
         let hunt = quietly(|| hunt(member, None, BUDGET));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", member.name, hunt.runs, hunt.spent);
