@@ -67,7 +67,10 @@ e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS=
 	node/e2e/$(strip $(SUITE)) $(ARGS)
 
 .PHONY: check
-check: lint ## run the lints, and the tests of the features `kerberos` and `mutants`
+check: lint features ## run `make lint` and `make features`
+
+.PHONY: features
+features: tools ## run the tests of the features `kerberos` and `mutants`
 	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --test mutants --test example
 	$(CARGO) test --locked --workspace $(MUTANTS) --test core mutant
 
