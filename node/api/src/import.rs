@@ -146,3 +146,121 @@ pub struct Note {
     /// What is wrong or omitted, and what to do about it. Never contains a secret.
     pub message: String,
 }
+
+/// The body of `POST /api/admin/import` and of `POST /api/admin/import/plan`.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ImportRequest {
+    /// The options, which are the same for all batches of an import.
+    pub options: ImportOptions,
+    /// The records of this batch.
+    pub records: Records,
+    /// Whether the import has other batches, which may list the groups and apps that this one names.
+    #[serde(default)]
+    pub partial: bool,
+}
+
+/// How records are imported. The keys of the maps and the names to skip are names in the source.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ImportOptions {
+    /// The name of the source, such as `csv` or `keycloak/example`. A record is imported once per source. Required.
+    pub source: String,
+    /// Whether imported users may become administrators or help desk members.
+    pub administrators: bool,
+    /// New usernames. They must be free.
+    pub map_users: BTreeMap<String, String>,
+    /// New group names. If a group with the new name exists, the imported members join it.
+    pub map_groups: BTreeMap<String, String>,
+    /// New client IDs. They must be free.
+    pub map_apps: BTreeMap<String, String>,
+    /// Users that are not imported.
+    pub skip_users: BTreeSet<String>,
+    /// Groups that are not imported.
+    pub skip_groups: BTreeSet<String>,
+    /// Apps that are not imported.
+    pub skip_apps: BTreeSet<String>,
+}
+
+/// What an import would do, or what it did.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ImportReport {
+    /// The number of users, by outcome.
+    pub users: ImportCounts,
+    /// The number of groups, by outcome.
+    pub groups: ImportCounts,
+    /// The number of apps, by outcome.
+    pub apps: ImportCounts,
+    /// The number of scopes, by outcome.
+    pub scopes: ImportCounts,
+    /// Whether the import writes anything.
+    pub has_changes: bool,
+    /// The first 100 errors. If there is any, nothing is written.
+    pub errors: Vec<Note>,
+    /// What is not imported or stays closed, and who becomes an administrator.
+    pub notices: Vec<Notice>,
+    /// The groups that are refused only because their names exist. Mapping such a name to itself joins the group.
+    pub joinable_groups: Vec<String>,
+}
+
+/// The number of records of one kind, by outcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ImportCounts {
+    /// Records that are created.
+    pub created: usize,
+    /// Groups that are mapped to existing groups, and scopes that exist.
+    pub existing: usize,
+    /// Records that an earlier import from this source wrote.
+    pub already_imported: usize,
+    /// Records that the options skip.
+    pub skipped: usize,
+}
+
+/// A consequence of importing a record that the administrator must know.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Notice {
+    /// A stable identifier, such as `needs_link` or `app_admits_nobody`.
+    pub code: String,
+    /// The username, group name or client ID, after mapping.
+    pub name: String,
+    /// Where the record is in its file.
+    pub location: String,
+    /// What happens, and what to do about it. It does not name the record, so equal messages can be grouped.
+    pub message: String,
+}
+
+impl ImportReport {
+    /// The maximum number of errors in a report.
+    pub const MAX_ERRORS: usize = 100;
+
+    /// Adds the report of another batch.
+    pub fn add(&mut self, other: ImportReport) {
+        self.users.add(other.users);
+        self.groups.add(other.groups);
+        self.apps.add(other.apps);
+        self.scopes.add(other.scopes);
+        self.has_changes |= other.has_changes;
+        self.errors.extend(other.errors);
+        self.errors.truncate(ImportReport::MAX_ERRORS);
+        self.notices.extend(other.notices);
+        self.joinable_groups.extend(other.joinable_groups);
+    }
+
+    /// Each distinct message of the notices, with the names of its records.
+    pub fn grouped_notices(&self) -> BTreeMap<&str, Vec<&str>> {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for notice in &self.notices {
+            groups.entry(notice.message.as_str()).or_default().push(notice.name.as_str());
+        }
+        groups
+    }
+}
+
+impl ImportCounts {
+    fn add(&mut self, other: ImportCounts) {
+        self.created += other.created;
+        self.existing += other.existing;
+        self.already_imported += other.already_imported;
+        self.skipped += other.skipped;
+    }
+}
