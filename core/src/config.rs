@@ -140,6 +140,10 @@ pub const MAX_INVITATION_USES: u32 = 1000;
 pub const MAX_INVITATION_GROUPS: usize = 32;
 /// The most valid app passwords at which a user can create another. Concurrent creations on other nodes may exceed it.
 pub const MAX_APP_PASSWORDS: usize = 20;
+/// The most records in one write of an import. Their names fit into one line of the audit trail.
+pub const MAX_IMPORT_BATCH: usize = 250;
+/// The most users of one import who share an email address. The index of addresses searches such users linearly.
+pub const MAX_IMPORT_SHARED_EMAIL: usize = 1000;
 /// The most MCP servers.
 pub const MAX_MCP_SERVERS: usize = 256;
 /// The most bytes of an MCP server's URL.

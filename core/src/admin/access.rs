@@ -120,7 +120,7 @@ pub(super) fn told(before: &View, client: &str, said: &Json) -> Details {
 }
 
 /// Refuses a restriction while a member of the cluster runs a build that would ignore it.
-fn check_obeyed(state: &View) -> Result<(), Refusal> {
+pub(super) fn check_obeyed(state: &View) -> Result<(), Refusal> {
     let older = state.older_members();
     if older.is_empty() {
         return Ok(());

@@ -184,7 +184,7 @@ impl Decision for CreateGiven {
     }
 }
 
-fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> {
+pub(super) fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> {
     let client = Client {
         created: on.now.wall,
         creation: given.id.as_ref().map(|_| *on.crypto.bytes::<16>()),
@@ -251,7 +251,7 @@ fn vacated(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
 }
 
 /// The hash of a secret that an administrator gives.
-fn hash_of_given(secret: &str) -> Result<[u8; 32], Invalid> {
+pub(super) fn hash_of_given(secret: &str) -> Result<[u8; 32], Invalid> {
     let (least, most) = (GIVEN_SECRET_BYTES.start(), GIVEN_SECRET_BYTES.end());
     if !GIVEN_SECRET_BYTES.contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
         let right = format!(

@@ -7,6 +7,7 @@ mod clients;
 mod factors;
 mod groups;
 mod hosts;
+pub mod import;
 mod invitations;
 mod key_set;
 mod keys;
@@ -71,8 +72,13 @@ fn patched<T>(what: &'static str, value: &T, patch: &Value) -> Result<T, Invalid
 where
     T: Serialize + DeserializeOwned + JsonSchema,
 {
-    let mut json = serde_json::to_value(value).map_err(|problem| Invalid::new(what, problem.to_string()))?;
+    let json = serde_json::to_value(value).map_err(|problem| Invalid::new(what, problem.to_string()))?;
     check_patch(&json, patch, schema_of::<T>)?;
+    merged(what, json, patch)
+}
+
+/// Applies a patch to a value in JSON form. Unlike [`patched`], this never generates a schema, which is slow.
+fn merged<T: DeserializeOwned>(what: &'static str, mut json: Value, patch: &Value) -> Result<T, Invalid> {
     let stored = WITH_CLAIMS.contains(&what).then(|| claims::stored(patch, &json)).transpose()?;
     merge(&mut json, stored.as_ref().unwrap_or(patch));
     serde_path_to_error::deserialize(json).map_err(|error| match error.path().to_string().as_str() {

@@ -60,6 +60,7 @@ pub const TABLE: &[Kind] = &[
     held::<Membership>(),
     held::<Group>(),
     held::<Origin>(),
+    held::<super::ImportMarker>(),
     held::<ApiToken>(),
     denials(status::API_TOKENS, "api_token_statuses"),
     held::<AppPassword>(),

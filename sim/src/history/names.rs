@@ -30,6 +30,7 @@ pub fn cell(key: &CellId) -> String {
         RecoveryCodes::COLLECTION => format!("the recovery codes of user {id}"),
         status::APP_PASSWORDS => format!("the app password revocations of {id}"),
         Origin::COLLECTION => format!("the identity source of user {id}"),
+        symbolon_core::state::ImportMarker::COLLECTION => format!("import marker {id}"),
         Group::COLLECTION => format!("group {id}"),
         Membership::COLLECTION => {
             let (user, group) = Membership::parse(id).unwrap_or((id, ""));

@@ -67,6 +67,7 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
         without.collections.insert(FactorResets::COLLECTION.0);
+        without.collections.insert(symbolon_core::state::ImportMarker::COLLECTION.0);
         without.collections.insert(symbolon_core::state::AppOrigin::COLLECTION.0);
         without.collections.extend([StoredSection::COLLECTION.0, SiteLogo::COLLECTION.0]);
         let policies = [ClusterPolicies::COLLECTION, FilePolicyStart::COLLECTION, Enrolments::COLLECTION];

@@ -14,6 +14,7 @@ const FILES: &[&str] = &[
     include_str!("../../texts/messages/admin.toml"),
     include_str!("../../texts/messages/cluster.toml"),
     include_str!("../../texts/messages/http.toml"),
+    include_str!("../../texts/messages/import.toml"),
     include_str!("../../texts/messages/ldap.toml"),
     include_str!("../../texts/messages/login.toml"),
     include_str!("../../texts/messages/mcp.toml"),

@@ -406,7 +406,7 @@ texts! {
     }
     actions: Actions {
         signed_in(person), signed_out(person), session_extended(person), session_ended(person), sessions_ended(person),
-        left_directory(person), directory_synced(person),
+        left_directory(person), directory_synced(person), imported(source, users, groups, apps),
         invitation_created(name), invitation_revoked(name), invitation_used(name),
         everything_ended, link_made(person), link_used(person), passkey_by_link(person),
         password_changed(person), password_forgotten(person), authenticator_added(person), codes_made(person),
@@ -427,7 +427,7 @@ texts! {
     }
     refusals: Refusals {
         signed_in(person), signed_in_by(person, provider), signed_out(person), session_ended(person), everything_ended, link_made(person),
-        invitation_created, invitation_revoked(name), invitation_used(name),
+        invitation_created, invitation_revoked(name), invitation_used(name), imported(source),
         link_used(person), password_changed(person), password_forgotten(person), authenticator_added(person),
         codes_made(person), second_step_ended(person), passkey_added(person), passkey_removed(person),
         account_added(person), account_removed(person), person_added(person), person_changed(person),

@@ -12,6 +12,8 @@ mod cluster_settings;
 mod directory;
 mod fields;
 mod groups;
+mod import;
+mod import_plan;
 mod invitations;
 mod issuer_warning;
 mod keys;
@@ -70,6 +72,11 @@ pub(super) enum LiveCommand {
     /// Manage apps (OAuth clients) and who can access them.
     #[command(subcommand)]
     App(apps::AppCommand),
+    /// Import users, groups and apps from another server.
+    ///
+    /// The command prints a plan, and asks before it writes anything. Repeating it adds only what is missing.
+    #[command(subcommand)]
+    Import(import::ImportCommand),
     /// Browse and validate recipes, the app presets that `symbolon app add` uses.
     #[command(subcommand)]
     Recipe(recipes::RecipeCommand),
@@ -204,6 +211,7 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Logout => saved::log_out(node).await,
         LiveCommand::User(command) => command.run(node).await,
         LiveCommand::Group(command) => command.run(node).await,
+        LiveCommand::Import(command) => command.run(node).await,
         LiveCommand::Invitation(command) => command.run(node).await,
         LiveCommand::Client(command) => command.run(node).await,
         LiveCommand::Session(command) => command.run(node).await,

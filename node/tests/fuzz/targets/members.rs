@@ -63,6 +63,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppPassword>,
     same::<SamlCertificate>,
     same::<AppCertificates>,
+    same::<symbolon_core::state::ImportMarker>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -169,6 +170,8 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
+    let marker = symbolon_core::state::ImportMarker { key: Some("eva".into()), sub: Some(sub), email_hash: Some(7) };
+    let values = values.chain([of(&marker)]);
     values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 

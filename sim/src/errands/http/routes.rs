@@ -35,6 +35,8 @@ pub(super) enum Access {
 /// access depends on the request.
 type Row = (&'static str, &'static str, Access, &'static str);
 
+const EMPTY_IMPORT: &str = r#"{"options":{"source":"csv"},"records":{}}"#;
+
 const PUBLIC: &[Row] = &[
     ("POST OPTIONS", "/token", Public, ""),
     ("POST OPTIONS", "/revoke", Public, ""),
@@ -265,6 +267,8 @@ const ADMIN_API: &[Row] = &[
     ("DELETE", "/api/admin/users/{user}/app-passwords/{unknown}", FreshHelpDesk, ""),
     ("DELETE", "/api/admin/sessions", FreshAdmin, ""),
     ("DELETE", "/api/admin/sessions/{sid}", FreshAdmin, ""),
+    ("POST", "/api/admin/import", FreshAdmin, EMPTY_IMPORT),
+    ("POST", "/api/admin/import/plan", FreshAdmin, EMPTY_IMPORT),
     ("GET", "/api/admin/invitations", Admin, ""),
     ("POST", "/api/admin/invitations", FreshAdmin, "{}"),
     ("GET", "/api/admin/invitations/{unknown}", Admin, ""),

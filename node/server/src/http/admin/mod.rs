@@ -11,6 +11,8 @@ mod directory;
 pub(super) mod enrolment;
 mod failure_scan;
 mod groups;
+pub(super) mod import;
+pub(super) mod import_batches;
 pub(super) mod input;
 pub(super) mod invitations;
 pub(super) mod issuer_url;
@@ -73,6 +75,7 @@ pub(super) fn routes() -> Routes {
         .merge(enrolment::routes())
         .merge(groups::routes())
         .merge(names::routes())
+        .merge(import::routes())
         .merge(invitations::routes())
         .merge(directory::routes())
         .merge(keys::routes())

@@ -14,7 +14,7 @@ use symbolon_core::link::Place;
 use symbolon_core::login::operator::{self, OperatorProof, SCHEME, WINDOW_MS};
 use symbolon_core::time::Wall;
 
-use super::settings;
+use super::{import, import_batches, settings};
 use crate::cluster::peer_http::SECRET_HEADER;
 use crate::http::middleware::read::{self, MAX_JSON_BYTES};
 use crate::http::peer::secret;
@@ -81,8 +81,12 @@ fn prove_secret(app: &App, headers: &HeaderMap, place: Place<'_>, body: &[u8]) -
 
 async fn judge(app: &App, header: &str, request: Request) -> Result<Request, ApiError> {
     let (mut parts, body) = request.into_parts();
-    let is_large = parts.uri.path().starts_with(settings::PATH);
-    let bytes = read::body(body, if is_large { settings::MAX_BODY_BYTES } else { MAX_JSON_BYTES }).await?;
+    let limit = match parts.uri.path() {
+        path if path.starts_with(settings::PATH) => settings::MAX_BODY_BYTES,
+        path if path.starts_with(import::PATH) => import_batches::MAX_BODY_BYTES,
+        _ => MAX_JSON_BYTES,
+    };
+    let bytes = read::body(body, limit).await?;
     let view = app.handle.view();
     let node = view.identity.node;
     let key = view.nodes.get(&node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));

@@ -42,6 +42,8 @@ const ROUTES: &[(&str, Permission, Need)] = &[
     ("users/{}/apps/{}", Never, Always(&[Change])),
     ("users/{}/app-passwords", ViewUsers, Always(&[Permission::RevokeAppPasswords])),
     ("users/{}/app-passwords/{}", Never, Always(&[Permission::RevokeAppPasswords])),
+    ("import", Never, Always(&[Change])),
+    ("import/plan", Never, Always(&[Change])),
     ("invitations", Read, Always(&[Change])),
     ("invitations/{}", Read, Always(&[Change])),
     ("sessions", Never, Always(&[Change])),

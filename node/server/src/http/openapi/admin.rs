@@ -35,6 +35,7 @@ pub(super) fn operations() -> Vec<Operation> {
         .chain(super::settings::operations())
         .chain(super::api_tokens::operations())
         .chain(super::app_passwords::operations())
+        .chain(super::import::operations())
         .chain(super::saml::certificates())
         .chain(invitations())
         .collect()

@@ -6,6 +6,7 @@ mod api_tokens;
 mod app_passwords;
 mod apps;
 mod derived;
+mod import;
 mod operation;
 mod ops;
 mod page;

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::{Map, Value};
 
 use crate::runtime::ports::{Authors, BY_SUBJECT, Past, SUPPRESSED_REFUSALS};
 
@@ -24,6 +25,7 @@ pub(super) struct SearchedLine<'a> {
     refused: Option<IgnoredAny>,
     #[serde(borrow)]
     entries: Vec<Entry<'a>>,
+    details: Value,
 }
 
 /// The name of a changed entry. Serde borrows a text only as a field.
@@ -36,11 +38,13 @@ impl SearchedLine<'_> {
         serde_json::from_slice(json).unwrap_or_default()
     }
 
-    /// The names that the line is about: its subject, and the groups with which a new user begins.
+    /// The names that the line is about: its subject, the groups with which a new user begins, and imported records.
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
         let entries = self.entries.iter().filter(|_| matches!(&*self.action, "add_user" | "use_invitation"));
         let groups = entries.filter_map(|Entry(entry)| entry.strip_prefix("memberships/"));
-        [&*self.subject].into_iter().chain(groups)
+        let lists = self.details.as_object().filter(|_| self.action == "import").into_iter().flat_map(Map::values);
+        let imported = lists.filter_map(Value::as_array).flatten().filter_map(Value::as_str);
+        [&*self.subject].into_iter().chain(groups).chain(imported)
     }
 
     /// Whether the line is a rejected request, or counts rejected requests that were not recorded.

@@ -4,6 +4,7 @@
 mod api_tokens;
 mod app_passwords;
 mod apps;
+mod import;
 mod names;
 mod saml;
 
@@ -101,6 +102,7 @@ impl Teller<'_> {
         let told = told
             .or_else(|| self.of_api_token(deed))
             .or_else(|| self.of_app_password(deed))
+            .or_else(|| self.of_import(deed))
             .or_else(|| self.of_saml(deed));
         let told =
             told.or_else(|| self.of_names(deed)).or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));

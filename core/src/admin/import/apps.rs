@@ -1,0 +1,140 @@
+//! Imports apps, with their secrets and access rules.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::groups::Target;
+use super::{AppRecord, Consequence, Pass, Problem, check_same_mapping, subject_in_use, taken};
+use crate::admin::clients::{self, Given, new_client};
+use crate::ask::{Change, Context, Refusal, Stop};
+use crate::crdt::{Hlc, ReplicaId};
+use crate::fault::Invalid;
+use crate::login::foreign_hash;
+use crate::state::{CellId, Client, ClientSecret, ImportMarker, View};
+
+/// The kind of an app's marker.
+pub(super) const KIND: &str = "app";
+
+/// Applies changes to a private copy of the state.
+fn apply(state: &mut View, changes: &[Change], stamp: Hlc) {
+    let writer = ReplicaId { node: state.identity.node, incarnation: state.identity.incarnation };
+    for change in changes {
+        if let Change::Put(cell, value) = change {
+            state.cells.write(writer, cell.clone(), value.clone(), stamp);
+        }
+    }
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn add_apps(&mut self, apps: &'a [AppRecord]) {
+        // Each app is checked against the earlier ones of the batch, which may have created what apps share, such as
+        // the salt of pairwise identifiers.
+        let mut state = self.on.state.clone();
+        for app in apps {
+            let first_change = self.changes.len();
+            let outcome = self.add_app(app, &Context { state: &state, ..*self.on });
+            apply(&mut state, &self.changes[first_change..], Hlc::at(self.on.now.wall));
+            self.check(&app.location, &app.client_id, outcome);
+        }
+    }
+
+    fn add_app(&mut self, app: &'a AppRecord, on: &Context<'_>) -> Result<(), Problem> {
+        let (options, former_id) = (self.options, app.client_id.as_str());
+        if options.apps.skip.contains(former_id) {
+            self.report.apps.skipped += 1;
+            return Ok(());
+        }
+        if options.has_marker(self.on.state, KIND, former_id) {
+            self.report.apps.already_imported += 1;
+            let mapped = options.apps.map.get(former_id).map(String::as_str);
+            return check_same_mapping(KIND, mapped, options.imported_as(self.on.state, KIND, former_id));
+        }
+        let (id, client) = (options.apps.mapped(former_id), new_client(&app.profile)?);
+        if self.on.state.subject_use(id).is_some() {
+            return Err(subject_in_use(id));
+        }
+        let mut consequences = Vec::new();
+        let groups = app.groups.as_ref().map(|groups| self.admitted(groups, &mut consequences)).transpose()?;
+        consequences.extend(groups.as_ref().filter(|keys| keys.is_empty()).map(|_| Consequence::AppAdmitsNobody));
+        // Both fields are stated, so that nothing remains of the rule of a deleted app with this ID.
+        let rule = json!({ "for": groups, "second_factor": app.second_factor.then_some("required") });
+        let has_secret = client.auth_method.has_secret();
+        let secret = app.secret.clone().filter(|secret| has_secret && clients::hash_of_given(secret).is_ok());
+        let given = Given { id: Some(id.to_owned()), secret, rule };
+        let mut changes = match clients::create(on, &client, &given) {
+            Ok((_, changes)) => changes,
+            Err(Stop::Refused(Refusal::Exists { .. })) => return Err(taken(KIND, id)),
+            Err(Stop::Refused(refusal) | Stop::Punished(refusal, _) | Stop::Missing(_, refusal)) => {
+                return Err(refusal.into());
+            }
+            Err(Stop::Work(_)) => {
+                return Err(Problem("this app cannot be imported: skip it, and add it later".into()));
+            }
+        };
+        if has_secret && given.secret.is_none() {
+            let lost = self.replace_secret(app, id, &mut changes)?;
+            consequences.extend(lost.map(|why| Consequence::SecretLost(why.problem)));
+        }
+        self.changes.extend(changes);
+        self.mark(KIND, former_id, &ImportMarker { key: Some(id.to_owned()), ..ImportMarker::default() })?;
+        self.report.apps.created += 1;
+        self.notify(&app.location, id, consequences);
+        Ok(())
+    }
+
+    /// The keys of the groups that an app's rule names.
+    fn admitted(
+        &mut self,
+        groups: &'a BTreeSet<String>,
+        consequences: &mut Vec<Consequence>,
+    ) -> Result<BTreeSet<String>, Problem> {
+        let mut keys = BTreeSet::new();
+        for group in groups {
+            match self.target(group)? {
+                Target::Group(key) => keys.extend([key]),
+                Target::WithheldRole(key) => consequences.push(Consequence::RoleNotAdmitted(key)),
+                Target::Deleted(key) => consequences.push(Consequence::GroupDeleted(key)),
+                Target::None => {}
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Replaces the random secret in the changes that create an app with the source's hash. Returns the reason if the
+    /// random one remains.
+    fn replace_secret(
+        &self,
+        app: &AppRecord,
+        id: &str,
+        changes: &mut Vec<Change>,
+    ) -> Result<Option<Invalid>, Problem> {
+        let Some(hash) = &app.secret_hash else {
+            let unusable = app.secret.as_ref().and_then(|secret| clients::hash_of_given(secret).err());
+            return Ok(Some(match unusable {
+                Some(_) => Invalid::new("client_secret", "the secret is too short, too long or not printable ASCII"),
+                None => Invalid::new("client_secret", "the files contain no secret for it"),
+            }));
+        };
+        let is_cell = |change: &Change, cell| change.cell() == Some(&cell);
+        let client = changes.iter().find_map(|change| match change {
+            Change::Put(_, value) if is_cell(change, CellId::of::<Client>(id)) => value.read::<Client>(),
+            _ => None,
+        });
+        let Some(client) = client.cloned() else { return Ok(None) };
+        let client = Client { has_given_secret: Some(true), ..client };
+        let stored =
+            foreign_hash::parse(hash).and_then(|hash| foreign_hash::secret_changes(self.on, id, &client, &hash));
+        let stored = match stored {
+            Ok(stored) => stored,
+            Err(why) => return Ok(Some(why)),
+        };
+        self.check_hashes_supported()?;
+        changes.retain(|change| {
+            !is_cell(change, CellId::of::<ClientSecret>(id)) && !is_cell(change, CellId::of::<Client>(id))
+        });
+        changes.push(Change::put(id, &client)?);
+        changes.extend(stored);
+        Ok(None)
+    }
+}

@@ -1,0 +1,183 @@
+//! Checks the records of an import against each other. This needs no state, so a client that splits an import into
+//! batches runs it over all of them, and the node runs it over each one.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Options, RecordError, Records, Selection, UserRecord, subject_in_use};
+use crate::config::MAX_IMPORT_SHARED_EMAIL;
+use crate::state::SubjectOwner;
+use crate::state::name::form;
+
+/// Values that must be unique, each with the location of its first record.
+type Seen = BTreeMap<String, String>;
+
+/// Finds duplicates, references to records that are not listed, and options that match no record.
+pub struct Consistency<'a> {
+    options: &'a Options,
+    errors: Vec<RecordError>,
+    scopes: BTreeSet<String>,
+    users: Names,
+    groups: Names,
+    apps: Names,
+    subjects: Seen,
+    passkeys: Seen,
+    /// The number of users with each email address.
+    emails: BTreeMap<String, usize>,
+}
+
+/// The names of the records of one kind.
+#[derive(Default)]
+struct Names {
+    /// The names in the source, as the options spell them.
+    listed: Seen,
+    /// The names here.
+    assigned: Seen,
+    /// The names that other records refer to.
+    referenced: Seen,
+}
+
+/// Adds a value. If it is not new, returns the location of its first record.
+fn repeated<'a>(seen: &'a mut Seen, value: String, location: &str) -> Option<&'a str> {
+    match seen.entry(value) {
+        Entry::Occupied(first) => Some(first.into_mut()),
+        Entry::Vacant(new) => {
+            new.insert(location.to_owned());
+            None
+        }
+    }
+}
+
+fn duplicate(what: &str, name: &str, first: &str) -> String {
+    format!("the {what} {name:?} also occurs in {first}: remove or rename one of the two records")
+}
+
+impl Names {
+    /// Adds a record by its name in the source, and by its name here unless it is skipped.
+    fn add(&mut self, what: &str, name: &str, here: Option<String>, location: &str) -> Option<String> {
+        if let Some(first) = repeated(&mut self.listed, name.to_owned(), location) {
+            return here.map(|_| duplicate(what, name, first));
+        }
+        let here = here?;
+        repeated(&mut self.assigned, here.clone(), location).map(|first| duplicate(what, &here, first))
+    }
+
+    fn refer<'a>(&mut self, names: impl IntoIterator<Item = &'a String>, location: &str) {
+        for name in names {
+            if !self.referenced.contains_key(name) {
+                self.referenced.insert(name.clone(), location.to_owned());
+            }
+        }
+    }
+
+    /// The references and options that name no listed record.
+    fn unmatched(&self, what: &str, selection: &Selection) -> Vec<RecordError> {
+        let references = self.referenced.iter().map(|(name, location)| (name, location.clone()));
+        let mapped = selection.map.keys().map(|name| (name, format!("--map-{what}")));
+        let skipped = selection.skip.iter().map(|name| (name, format!("--skip-{what}")));
+        let all = references.chain(mapped).chain(skipped).filter(|(name, _)| !self.listed.contains_key(*name));
+        let message = |name| format!("the import contains no {what} {name:?}: check the spelling");
+        all.map(|(name, location)| RecordError { location, message: message(name) }).collect()
+    }
+}
+
+impl<'a> Consistency<'a> {
+    /// A check that has seen no records yet.
+    pub fn new(options: &'a Options) -> Consistency<'a> {
+        Consistency {
+            options,
+            errors: Vec::new(),
+            scopes: BTreeSet::new(),
+            users: Names::default(),
+            groups: Names::default(),
+            apps: Names::default(),
+            subjects: Seen::new(),
+            passkeys: Seen::new(),
+            emails: BTreeMap::new(),
+        }
+    }
+
+    /// Checks a batch against itself and the earlier ones.
+    pub fn add(&mut self, records: &Records) {
+        let Options { groups, apps, .. } = self.options;
+        for (name, _) in &records.scopes {
+            let error = (!self.scopes.insert(name.clone())).then(|| duplicate("scope", name, "scopes"));
+            self.report("scopes", error);
+        }
+        for group in &records.groups {
+            let (name, location) = (&group.name, &group.location);
+            let here = (!groups.skip.contains(name)).then(|| groups.mapped(name).to_owned());
+            // Groups that are all mapped to one name are merged.
+            let is_unmapped = |name: &String| !groups.map.contains_key(name) && !groups.skip.contains(name);
+            let clashes = |here: &String| is_unmapped(here) && self.groups.listed.contains_key(here);
+            if let Some(merged) = here.as_ref().filter(|here| !is_unmapped(name) && !clashes(here)) {
+                self.groups.assigned.remove(merged);
+            }
+            let error = self.groups.add("group", name, here, location);
+            self.report(location, error);
+        }
+        records.users.iter().for_each(|user| self.add_user(user));
+        for app in &records.apps {
+            let here = (!apps.skip.contains(&app.client_id)).then(|| apps.mapped(&app.client_id).to_owned());
+            if here.is_some() {
+                self.groups.refer(app.groups.iter().flatten(), &app.location);
+            }
+            let error = self.apps.add("app", &app.client_id, here, &app.location);
+            self.report(&app.location, error);
+        }
+    }
+
+    fn add_user(&mut self, user: &UserRecord) {
+        let location = &user.location;
+        let here = self.options.username(&user.name).map(form);
+        let is_skipped = here.is_none();
+        let error = self.users.add("user", &self.options.user_key(&user.name), here, location);
+        self.report(location, error);
+        if is_skipped {
+            return;
+        }
+        self.groups.refer(&user.groups, location);
+        self.apps.refer(user.denied_apps.iter().chain(user.app_subjects.keys()), location);
+        let subjects = user.sub.iter().chain(user.app_subjects.values()).map(|sub| SubjectOwner::id(sub));
+        for sub in subjects.collect::<BTreeSet<_>>() {
+            let first = repeated(&mut self.subjects, sub.clone(), location);
+            let error = first.map(|first| {
+                format!("the subject identifier {sub:?} also occurs in {first}: skip one user with --skip-user")
+            });
+            self.report(location, error);
+        }
+        for passkey in &user.passkeys {
+            let first =
+                repeated(&mut self.passkeys, passkey.credential_id.trim_end_matches('=').to_owned(), location);
+            let error = first.map(|first| format!("a passkey also occurs in {first}: remove one of the two"));
+            self.report(location, error);
+        }
+        let Some(email) = user.profile["email"].as_str() else { return };
+        let count = self.emails.entry(form(email)).or_default();
+        *count += 1;
+        let error = (*count == MAX_IMPORT_SHARED_EMAIL + 1).then(|| {
+            format!("more than {MAX_IMPORT_SHARED_EMAIL} users have the email address {email:?}: remove it from them")
+        });
+        self.report(location, error);
+    }
+
+    fn report(&mut self, location: &str, error: Option<String>) {
+        self.errors.extend(error.map(|message| RecordError { location: location.to_owned(), message }));
+    }
+
+    /// All errors. `is_complete` means that the import has no further batches.
+    pub fn finish(mut self, is_complete: bool) -> Vec<RecordError> {
+        // The token that an app obtains for itself has the client ID as its subject.
+        for (id, location) in &self.apps.assigned {
+            if self.subjects.contains_key(&SubjectOwner::id(id)) {
+                self.errors.push(RecordError { location: location.clone(), message: subject_in_use(id).0 });
+            }
+        }
+        if is_complete {
+            self.errors.extend(self.users.unmatched("user", &self.options.users));
+            self.errors.extend(self.groups.unmatched("group", &self.options.groups));
+            self.errors.extend(self.apps.unmatched("app", &self.options.apps));
+        }
+        self.errors
+    }
+}

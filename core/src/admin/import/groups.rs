@@ -1,0 +1,148 @@
+//! Imports scopes and groups, and resolves the groups that users and apps name.
+
+use serde_json::json;
+
+use super::{Consequence, GroupRecord, Pass, Problem, check_same_mapping, taken};
+use crate::admin::merged;
+use crate::ask::Change;
+use crate::state::text::check_name;
+use crate::state::{Group, ImportMarker, Member, Membership, Namespace, Plain, Scope};
+
+/// The kind of a group's marker.
+pub(super) const KIND: &str = "group";
+const SCOPE_KIND: &str = "scope";
+
+/// What a group of the source is here.
+#[derive(Clone)]
+pub(super) enum Target {
+    /// The group with this key.
+    Group(String),
+    /// The administrator or help desk group, while the import may grant no roles.
+    WithheldRole(String),
+    /// A group that was deleted after an earlier import.
+    Deleted(String),
+    /// No group: it is skipped, or its record has an error.
+    None,
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn add_scopes(&mut self, scopes: &[(String, String)]) {
+        for (name, description) in scopes {
+            let outcome = self.add_scope(name, description);
+            self.check(&format!("scope {name}"), name, outcome);
+        }
+    }
+
+    fn add_scope(&mut self, name: &str, description: &str) -> Result<(), Problem> {
+        if self.options.has_marker(self.on.state, SCOPE_KIND, name) {
+            self.report.scopes.already_imported += 1;
+            return Ok(());
+        }
+        Scope::check_id(name)?;
+        if self.on.state.value(Scope::COLLECTION, name).is_some() {
+            self.report.scopes.existing += 1;
+        } else {
+            self.changes.push(Change::put(name, &Scope { description: description.to_owned() })?);
+            self.report.scopes.created += 1;
+        }
+        self.mark(SCOPE_KIND, name, &ImportMarker::default())
+    }
+
+    pub(super) fn add_groups(&mut self, groups: &'a [GroupRecord]) {
+        for group in groups {
+            let outcome = self.add_group(group);
+            if outcome.is_err() {
+                self.groups.insert(&group.name, Target::None);
+            }
+            self.check(&group.location, &group.name, outcome);
+        }
+        if self.new_groups.is_empty() {
+            return;
+        }
+        // A former group of the same name may have left members, who were added on another node while it was deleted.
+        let is_stale = |id: &str| Membership::parse(id).is_some_and(|(_, group)| self.new_groups.contains(group));
+        let stale = self.on.state.ids(Membership::COLLECTION, "").filter(|id| is_stale(id));
+        self.changes.extend(stale.map(|id| Change::remove::<Membership>(id)));
+    }
+
+    fn add_group(&mut self, record: &'a GroupRecord) -> Result<(), Problem> {
+        let (state, options, name) = (self.on.state, self.options, record.name.as_str());
+        if options.groups.skip.contains(name) {
+            self.report.groups.skipped += 1;
+            return Ok(());
+        }
+        let mapped = options.groups.map.get(name).map(|mapped| state.group_key(mapped));
+        if options.has_marker(state, KIND, name) {
+            self.report.groups.already_imported += 1;
+            return check_same_mapping(KIND, mapped, options.imported_as(state, KIND, name));
+        }
+        let key = mapped.unwrap_or(name);
+        check_name("group", key)?;
+        let group: Group = merged("group", json!({}), &record.profile)?;
+        self.check_group_name(key, mapped.is_some())?;
+        if state.get::<Group>(key).is_some() || self.new_groups.contains(key) {
+            self.report.groups.existing += 1;
+            if group != Group::default() {
+                self.notify(&record.location, key, vec![Consequence::GroupFieldsIgnored]);
+            }
+        } else {
+            self.create_group(key, group)?;
+            self.report.groups.created += 1;
+        }
+        self.groups.insert(name, Target::Group(key.to_owned()));
+        self.mark(KIND, name, &ImportMarker { key: Some(key.to_owned()), ..ImportMarker::default() })
+    }
+
+    /// Only a mapping joins an existing group, and the names of roles are reserved even if their groups do not exist.
+    fn check_group_name(&mut self, key: &str, is_mapped: bool) -> Result<(), Problem> {
+        let state = self.on.state;
+        let is_allowed_role = is_mapped && self.options.administrators && state.confers_role(key);
+        if (state.confers_role(key) || state.is_name_of_role(key, key)) && !is_allowed_role {
+            return Err(Problem(format!(
+                "the group name {key:?} is reserved for an administrative role: choose another name with \
+                 --map-group OLD=NEW, or map it to that role's group and add --administrators"
+            )));
+        }
+        let exists = state.get::<Group>(state.group_key(key)).is_some();
+        if exists && !is_mapped {
+            self.report.joinable_groups.extend((!state.confers_role(state.group_key(key))).then(|| key.to_owned()));
+            return Err(Problem(format!(
+                "the group {key:?} already exists here: join it with --map-group NAME=NAME, choose another name \
+                 with --map-group OLD=NEW, or leave it out with --skip-group"
+            )));
+        }
+        let is_unreadable = state.value(Group::COLLECTION, key).is_some();
+        if !exists && (is_unreadable || state.is_reserved_for_group(key)) { Err(taken(KIND, key)) } else { Ok(()) }
+    }
+
+    fn create_group(&mut self, key: &str, mut group: Group) -> Result<(), Problem> {
+        let state = self.on.state;
+        if key == state.config.admin_group {
+            group.protected = Some(true);
+        }
+        self.changes.push(Change::put(key, &group)?);
+        self.changes.extend(state.alias_cells(Namespace::Groups, key).into_iter().map(Change::Remove));
+        self.new_groups.insert(key.to_owned());
+        Ok(())
+    }
+
+    /// What a group that a user or an app names is here.
+    pub(super) fn target(&mut self, name: &'a str) -> Result<Target, Problem> {
+        if let Some(known) = self.groups.get(name) {
+            return Ok(known.clone());
+        }
+        let (state, options) = (self.on.state, self.options);
+        let target = match options.imported_as(state, KIND, name) {
+            _ if options.groups.skip.contains(name) => Target::None,
+            Some(key) if state.get::<Group>(key).is_none() => Target::Deleted(key.to_owned()),
+            Some(key) if state.confers_role(key) && !options.administrators => Target::WithheldRole(key.to_owned()),
+            Some(key) => Target::Group(key.to_owned()),
+            None if self.assumes_earlier_batches => {
+                Target::Group(state.group_key(options.groups.mapped(name)).to_owned())
+            }
+            None => return Err(Problem(format!("the group {name:?} must be imported in this or an earlier batch"))),
+        };
+        self.groups.insert(name, target.clone());
+        Ok(target)
+    }
+}

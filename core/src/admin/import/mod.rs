@@ -1,0 +1,199 @@
+//! Imports users, groups, apps and scopes from another server, in batches.
+//!
+//! A batch is one write. Each record in it leaves an [`ImportMarker`], by which later imports from the same source
+//! skip the record. Whatever cannot be imported stays closed, and the report has a [`Notice`] about it.
+
+mod apps;
+mod consistency;
+mod credentials;
+mod groups;
+mod records;
+mod report;
+mod users;
+
+pub use consistency::Consistency;
+pub use records::{AppRecord, GroupRecord, Options, PasskeyRecord, Records, Selection, TotpRecord, UserRecord};
+pub use report::{Consequence, Counts, Notice, RecordError, Report};
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::config::MAX_IMPORT_BATCH;
+use crate::fault::Invalid;
+use crate::state::text::check_name;
+use crate::state::{ImportMarker, Member, View};
+
+/// Writes a batch of records, or nothing if any of them has an error.
+pub struct Import {
+    /// The options, which are the same for all batches.
+    pub options: Options,
+    /// At most [`MAX_IMPORT_BATCH`] records.
+    pub records: Records,
+    /// Whether the import has other batches, which may list the groups and apps that this one names.
+    pub is_partial: bool,
+}
+
+/// One pass over a batch, which collects its report and its changes.
+struct Pass<'a> {
+    on: &'a Context<'a>,
+    options: &'a Options,
+    /// Whether this is the plan of one batch of several, for which the earlier batches are not written yet.
+    assumes_earlier_batches: bool,
+    report: Report,
+    changes: Vec<Change>,
+    /// The outcome for each group of the source that this pass has seen.
+    groups: BTreeMap<&'a str, groups::Target>,
+    /// The groups that this batch creates.
+    new_groups: BTreeSet<String>,
+}
+
+/// The cause of a record's error, with its remedy.
+struct Problem(String);
+
+impl From<Invalid> for Problem {
+    fn from(invalid: Invalid) -> Problem {
+        Problem(invalid.to_string())
+    }
+}
+
+impl From<Refusal> for Problem {
+    fn from(refusal: Refusal) -> Problem {
+        Problem(refusal.to_string())
+    }
+}
+
+impl Import {
+    /// What the write would do.
+    ///
+    /// # Errors
+    /// If the source has no valid name, or the batch is too large. Errors in records are in the report.
+    pub fn plan(&self, on: &Context<'_>) -> Result<Report, Invalid> {
+        Ok(self.pass(on, self.is_partial)?.report)
+    }
+
+    fn pass<'a>(&'a self, on: &'a Context<'a>, assumes_earlier_batches: bool) -> Result<Pass<'a>, Invalid> {
+        let Import { options, records, is_partial } = self;
+        check_name("source", &options.source)?;
+        if records.count() > MAX_IMPORT_BATCH {
+            return Err(Invalid::new("records", format!("must contain at most {MAX_IMPORT_BATCH} items")));
+        }
+        let mut consistency = Consistency::new(options);
+        consistency.add(records);
+        let mut pass = Pass {
+            on,
+            options,
+            assumes_earlier_batches,
+            report: Report { errors: consistency.finish(!is_partial), ..Report::default() },
+            changes: Vec::new(),
+            groups: BTreeMap::new(),
+            new_groups: BTreeSet::new(),
+        };
+        pass.add_scopes(&records.scopes);
+        pass.add_groups(&records.groups);
+        pass.add_users(&records.users);
+        pass.add_apps(&records.apps);
+        pass.report.has_changes = !pass.changes.is_empty();
+        Ok(pass)
+    }
+}
+
+impl Decision for Import {
+    type Value = Report;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "import";
+
+    fn subject(&self) -> String {
+        self.options.source.clone()
+    }
+
+    /// The names of the users, groups and apps that the batch writes.
+    fn details(&self, before: &View) -> Details {
+        let Import { options, records, .. } = self;
+        let is_new = |kind, name: &str| !options.has_marker(before, kind, name);
+        let groups = records.groups.iter().map(|group| &group.name);
+        let groups = groups.filter(|name| !options.groups.skip.contains(*name) && is_new(groups::KIND, name));
+        let apps = records.apps.iter().map(|app| &app.client_id);
+        let apps = apps.filter(|id| !options.apps.skip.contains(*id) && is_new(apps::KIND, id));
+        let lists = [
+            ("users", records.users.iter().filter_map(|user| users::new_name(before, options, user)).collect()),
+            ("groups", groups.map(|name| options.groups.mapped(name).to_owned()).collect()),
+            ("apps", apps.map(|id| options.apps.mapped(id).to_owned()).collect::<Vec<_>>()),
+        ];
+        let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
+        let mut details: Details = lists.map(|(key, names)| (key.to_owned(), json!(names))).collect();
+        details.extend(options.administrators.then(|| ("administrators".to_owned(), json!(true))));
+        details
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Report> {
+        let Pass { report, changes, .. } = self.pass(on, false)?;
+        if let Some(RecordError { location, message }) = report.errors.first() {
+            return Err(Invalid::new(location.clone(), message.clone()).into());
+        }
+        if !report.unhashed.is_empty() {
+            return Err(Invalid::new("password", "the cluster's data changed during the import: run it again").into());
+        }
+        Ok((report, changes))
+    }
+}
+
+impl Options {
+    fn marker_id(&self, kind: &str, identity: &str) -> String {
+        ImportMarker::id(&self.source, kind, identity)
+    }
+
+    /// Whether a record was imported. A marker counts even if this build cannot read it.
+    fn has_marker(&self, state: &View, kind: &str, identity: &str) -> bool {
+        state.value(ImportMarker::COLLECTION, &self.marker_id(kind, identity)).is_some()
+    }
+
+    /// The name that an imported group or app received.
+    fn imported_as<'a>(&self, state: &'a View, kind: &str, name: &str) -> Option<&'a str> {
+        state.get::<ImportMarker>(&self.marker_id(kind, name))?.key.as_deref()
+    }
+}
+
+impl Pass<'_> {
+    fn mark(&mut self, kind: &str, identity: &str, marker: &ImportMarker) -> Result<(), Problem> {
+        self.changes.push(Change::put(self.options.marker_id(kind, identity), marker)?);
+        Ok(())
+    }
+
+    /// Reports a record's error, if it has one. `name` is the location of a record that has none.
+    fn check(&mut self, location: &str, name: &str, outcome: Result<(), Problem>) {
+        if let Err(Problem(message)) = outcome {
+            let location = if location.is_empty() { name } else { location }.to_owned();
+            self.report.errors.push(RecordError { location, message });
+        }
+    }
+
+    fn notify(&mut self, location: &str, name: &str, consequences: Vec<Consequence>) {
+        let notice = |consequence| Notice { name: name.to_owned(), location: location.to_owned(), consequence };
+        self.report.notices.extend(consequences.into_iter().map(notice));
+    }
+}
+
+/// The error for a name that is taken.
+fn taken(what: &str, name: &str) -> Problem {
+    Problem(format!(
+        "the {what} {name:?} already exists here: choose another name with --map-{what} OLD=NEW, or leave it out \
+         with --skip-{what}"
+    ))
+}
+
+/// Refuses a mapping that contradicts an earlier import, because it would have no effect.
+fn check_same_mapping(what: &str, mapped: Option<&str>, earlier: Option<&str>) -> Result<(), Problem> {
+    match mapped.zip(earlier).filter(|(mapped, earlier)| mapped != earlier) {
+        Some((_, earlier)) => {
+            Err(Problem(format!("already imported as {earlier:?}: remove its --map-{what} option")))
+        }
+        None => Ok(()),
+    }
+}
+
+fn subject_in_use(subject: &str) -> Problem {
+    Problem(format!("a user has or had the subject identifier {subject:?}: skip this record"))
+}

@@ -1,0 +1,122 @@
+//! The result of planning or writing a batch of records.
+
+/// What an import would do, or what it did.
+#[derive(Debug, Default)]
+pub struct Report {
+    /// The number of users, by outcome.
+    pub users: Counts,
+    /// The number of groups, by outcome.
+    pub groups: Counts,
+    /// The number of apps, by outcome.
+    pub apps: Counts,
+    /// The number of scopes, by outcome.
+    pub scopes: Counts,
+    /// Whether the batch writes anything.
+    pub has_changes: bool,
+    /// The errors. If there is any, nothing is written.
+    pub errors: Vec<RecordError>,
+    /// What is not imported or stays closed.
+    pub notices: Vec<Notice>,
+    /// The groups that are refused only because their names exist.
+    pub joinable_groups: Vec<String>,
+    /// The positions of the users whose plain passwords must be hashed before the write.
+    pub unhashed: Vec<usize>,
+}
+
+/// The number of records of one kind, by outcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// Records that are created.
+    pub created: usize,
+    /// Groups that are mapped to existing groups, and scopes that exist.
+    pub existing: usize,
+    /// Records that an earlier import from this source wrote.
+    pub already_imported: usize,
+    /// Records that the options skip.
+    pub skipped: usize,
+}
+
+/// An error that prevents the import.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordError {
+    /// Where the record is in its file, or the option that is wrong.
+    pub location: String,
+    /// The cause and the remedy.
+    pub message: String,
+}
+
+/// A consequence of importing a record that the administrator must know.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// The record's name here.
+    pub name: String,
+    /// Where the record is in its file.
+    pub location: String,
+    /// What happens.
+    pub consequence: Consequence,
+}
+
+/// The content of a [`Notice`]. Its message does not name the record, so that equal ones can be grouped.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "the message of each variant describes it")]
+pub enum Consequence {
+    #[error(
+        "cannot sign in until an administrator sends a link with `symbolon user invite NAME`, and the email address is \
+         unverified until then; reason: {0}"
+    )]
+    NeedsLink(String),
+    #[error("imported without a password, so send a link with `symbolon user invite NAME`; reason: {0}")]
+    PasswordLost(String),
+    #[error("has no password or passkey: send a link with `symbolon user invite NAME`")]
+    NoPassword,
+    #[error("the authenticator app is not imported; reason: {0}")]
+    AuthenticatorLost(String),
+    #[error("a passkey is not imported; reason: {0}")]
+    PasskeyLost(String),
+    #[error("disabled in the source, and stays disabled")]
+    Disabled,
+    #[error("becomes an administrator")]
+    Administrator,
+    #[error("becomes a help desk member")]
+    HelpDesk,
+    #[error("receives no administrative role, because that requires --administrators")]
+    RoleWithheld,
+    #[error("another user has the same verified email address, so neither can sign in with it")]
+    SharedEmail,
+    #[error("the group {0:?} is left out, because it was deleted after an earlier import")]
+    GroupDeleted(String),
+    #[error("the administrative group {0:?} is left out of the access rule, because that requires --administrators")]
+    RoleNotAdmitted(String),
+    #[error("the existing group keeps its description and claims")]
+    GroupFieldsIgnored,
+    #[error("already imported, and receives its denials and subject identifiers for the new apps")]
+    NewAppsAdded,
+    #[error("admits no one until you run `symbolon app set ID for=GROUP`")]
+    AppAdmitsNobody,
+    #[error("needs a new client secret from `symbolon app rotate-secret ID`; reason: {0}")]
+    SecretLost(String),
+}
+
+impl Consequence {
+    /// The stable identifier in responses.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Consequence::NeedsLink(_) => "needs_link",
+            Consequence::PasswordLost(_) => "password_lost",
+            Consequence::NoPassword => "no_password",
+            Consequence::AuthenticatorLost(_) => "authenticator_lost",
+            Consequence::PasskeyLost(_) => "passkey_lost",
+            Consequence::Disabled => "disabled",
+            Consequence::Administrator => "administrator",
+            Consequence::HelpDesk => "help_desk",
+            Consequence::RoleWithheld => "role_withheld",
+            Consequence::SharedEmail => "shared_email",
+            Consequence::GroupDeleted(_) => "group_deleted",
+            Consequence::RoleNotAdmitted(_) => "role_not_admitted",
+            Consequence::GroupFieldsIgnored => "group_fields_ignored",
+            Consequence::NewAppsAdded => "new_apps_added",
+            Consequence::AppAdmitsNobody => "app_admits_nobody",
+            Consequence::SecretLost(_) => "secret_lost",
+        }
+    }
+}

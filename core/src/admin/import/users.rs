@@ -1,0 +1,229 @@
+//! Imports users, with their subjects, memberships and denials.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use super::groups::Target;
+use super::{Consequence, Options, Pass, Problem, UserRecord, apps, check_same_mapping, taken};
+use crate::admin::access::check_obeyed;
+use crate::admin::merged;
+use crate::ask::Change;
+use crate::login::imported::{self, SourceSubjects};
+use crate::state::name::{self, form};
+use crate::state::text::check_name;
+use crate::state::{
+    AppDenial, Client, FormerSubjects, Group, ImportMarker, Member, Membership, Profile, Sub, SubjectOwner,
+    SubjectUse, View,
+};
+
+/// The kinds of a user's marker: for a user whom the source identifies by `sub`, and for one who has only a name.
+const BY_SUB: &str = "sub";
+const BY_NAME: &str = "user";
+
+/// The ID of the marker that an earlier import wrote for this user, who may have had no `sub` then.
+fn earlier_marker(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
+    let by_sub = user.sub.iter().map(|sub| options.marker_id(BY_SUB, &SubjectOwner::id(sub)));
+    let mut ids = by_sub.chain([options.marker_id(BY_NAME, &form(&user.name))]);
+    ids.find(|id| state.value(ImportMarker::COLLECTION, id).is_some())
+}
+
+/// The login name of a user whom the import creates.
+pub(super) fn new_name(state: &View, options: &Options, user: &UserRecord) -> Option<String> {
+    options.username(&user.name).filter(|_| earlier_marker(state, options, user).is_none()).map(form)
+}
+
+fn email_hash(user: &UserRecord) -> Option<u64> {
+    let hash = blake3::hash(form(user.profile["email"].as_str()?).as_bytes());
+    Some(u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at])))
+}
+
+/// The profile, normalized as for any new user.
+fn profile_of(user: &UserRecord, typed: &str, login_name: &str) -> Result<Profile, Problem> {
+    let mut profile: Profile = merged("user", json!({}), &user.profile)?;
+    profile.email = profile.email.as_deref().map(name::email_address).transpose()?;
+    profile.name = profile.name.or_else(|| Some(name::spelled(typed)).filter(|shown| shown != login_name));
+    Ok(profile)
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn add_users(&mut self, users: &'a [UserRecord]) {
+        let (state, options) = (self.on.state, self.options);
+        for (position, user) in users.iter().enumerate() {
+            let Some(typed) = options.username(&user.name) else {
+                self.report.users.skipped += 1;
+                continue;
+            };
+            let outcome = match earlier_marker(state, options, user) {
+                Some(id) => self.repeat_user(user, state.get::<ImportMarker>(&id)),
+                None => self.create_user(position, user, typed),
+            };
+            self.check(&user.location, &user.name, outcome);
+        }
+    }
+
+    fn create_user(&mut self, position: usize, user: &'a UserRecord, typed: &str) -> Result<(), Problem> {
+        let (state, first_change) = (self.on.state, self.changes.len());
+        let name = name::new_login_name(typed)?;
+        if state.namesake(typed).is_some() {
+            return Err(taken("user", &name));
+        }
+        let mut profile = profile_of(user, typed, &name)?;
+        let by_app = self.app_subjects(user, |id| self.is_app_of_source(id));
+        let (email, is_disabled) = (profile.email.as_deref(), user.disabled);
+        let source = SourceSubjects { sub: user.sub.as_deref(), by_app: &by_app, email, is_disabled };
+        let imported::Subjects { sub, changes: subjects, .. } = imported::subjects(state, &name, source)?;
+        profile.sub = Some(sub);
+        let mut consequences = Vec::new();
+        let credentials = self.credentials(position, user, &name, (sub, &profile), &mut consequences)?;
+        if credentials.needs_link {
+            // A verified address would let the user in through the page for forgotten passwords.
+            profile.email_verified = profile.email_verified.filter(|is_verified| !is_verified);
+        }
+        if profile.verified_address().is_some_and(|address| state.is_address_of_another(address, &name)) {
+            consequences.push(Consequence::SharedEmail);
+        }
+        self.changes.extend([Change::put(name.as_str(), &profile)?, Change::put(name.as_str(), &sub)?]);
+        self.changes.extend(subjects.into_iter().chain(credentials.changes));
+        imported::check_members(state, &self.changes[first_change..])?;
+        consequences.extend(is_disabled.then_some(Consequence::Disabled));
+        for group in self.groups_of(user, &mut consequences)? {
+            self.changes.push(Change::put(Membership::id(&name, &group), &Membership { sub: Some(sub) })?);
+        }
+        for app in &user.denied_apps {
+            self.deny(&name, sub, app)?;
+        }
+        let marker = ImportMarker { key: Some(name.clone()), sub: Some(sub), email_hash: None };
+        match &user.sub {
+            Some(former) => self.mark(BY_SUB, &SubjectOwner::id(former), &marker)?,
+            None => {
+                self.mark(BY_NAME, &form(&user.name), &ImportMarker { email_hash: email_hash(user), ..marker })?
+            }
+        }
+        self.report.users.created += 1;
+        self.notify(&user.location, &name, consequences);
+        Ok(())
+    }
+
+    /// The keys of a new user's groups.
+    fn groups_of(
+        &mut self,
+        user: &'a UserRecord,
+        consequences: &mut Vec<Consequence>,
+    ) -> Result<BTreeSet<String>, Problem> {
+        let state = self.on.state;
+        let (admins, mut groups) = (&state.config.admin_group, BTreeSet::new());
+        let mut is_withheld = user.administrator && !self.options.administrators;
+        for group in &user.groups {
+            match self.target(group)? {
+                Target::Group(key) => groups.extend([key]),
+                Target::WithheldRole(_) => is_withheld = true,
+                Target::Deleted(key) => consequences.push(Consequence::GroupDeleted(key)),
+                Target::None => {}
+            }
+        }
+        if user.administrator && self.options.administrators {
+            if state.get::<Group>(admins).is_none() && !self.new_groups.contains(admins) {
+                return Err(Problem(format!("the administrator group {admins:?} does not exist: create it first")));
+            }
+            groups.insert(admins.clone());
+        }
+        consequences.extend(is_withheld.then_some(Consequence::RoleWithheld));
+        if groups.contains(admins) {
+            consequences.push(Consequence::Administrator);
+        } else if groups.contains(&state.config.helper_group) {
+            consequences.push(Consequence::HelpDesk);
+        }
+        Ok(groups)
+    }
+
+    /// The client ID that an app of the source has, or will have.
+    fn client_id<'b>(&'b self, app: &'b str) -> &'b str {
+        self.options.imported_as(self.on.state, apps::KIND, app).unwrap_or_else(|| self.options.apps.mapped(app))
+    }
+
+    /// Whether an app of the source is still to be imported.
+    fn is_pending_app(&self, app: &str) -> bool {
+        let (state, options) = (self.on.state, self.options);
+        !options.apps.skip.contains(app)
+            && !options.has_marker(state, apps::KIND, app)
+            && state.value(Client::COLLECTION, options.apps.mapped(app)).is_none()
+    }
+
+    /// Whether an app was or will be imported. A subject for any other app could impersonate one of its users.
+    fn is_app_of_source(&self, app: &str) -> bool {
+        self.is_pending_app(app) || self.options.has_marker(self.on.state, apps::KIND, app)
+    }
+
+    /// The user's subjects for the selected apps, by their client IDs here.
+    fn app_subjects(&self, user: &UserRecord, is_selected: impl Fn(&str) -> bool) -> BTreeMap<String, String> {
+        let selected = user.app_subjects.iter().filter(|(app, _)| is_selected(app));
+        selected.map(|(app, subject)| (self.client_id(app).to_owned(), subject.clone())).collect()
+    }
+
+    /// Denies a user access to an app, also to one that is skipped or not written yet.
+    fn deny(&mut self, user: &str, sub: Sub, app: &str) -> Result<(), Problem> {
+        let client = self.client_id(app);
+        check_name("denied_apps", client)?;
+        let id = AppDenial::id(sub, client);
+        if self.on.state.value(AppDenial::COLLECTION, &id).is_none() {
+            check_obeyed(self.on.state)?;
+            self.changes.push(Change::put(id, &AppDenial { user: user.to_owned(), by: "import".to_owned() })?);
+        }
+        Ok(())
+    }
+
+    /// Skips a user who was imported before, except for what the source's new apps need to know about them.
+    fn repeat_user(&mut self, user: &UserRecord, marker: Option<&ImportMarker>) -> Result<(), Problem> {
+        self.report.users.already_imported += 1;
+        let Some(ImportMarker { key: Some(name), sub: Some(sub), email_hash: earlier }) = marker else {
+            return Ok(());
+        };
+        if earlier.zip(email_hash(user)).is_some_and(|(earlier, now)| earlier != now) {
+            return Err(Problem(format!(
+                "the user {name:?} was imported from this source with another email address: leave the same user out \
+                 with --skip-user, or name a different source with --source"
+            )));
+        }
+        let mapped = self.options.users.map.get(&self.options.user_key(&user.name)).map(|mapped| form(mapped));
+        check_same_mapping("user", mapped.as_deref(), Some(name))?;
+        if self.on.state.get::<Sub>(name) != Some(sub) {
+            return Ok(());
+        }
+        let first_change = self.changes.len();
+        for app in &user.denied_apps {
+            if self.is_pending_app(app) {
+                self.deny(name, *sub, app)?;
+            }
+        }
+        self.add_app_subjects(user, name, *sub)?;
+        imported::check_members(self.on.state, &self.changes[first_change..])?;
+        if self.changes.len() > first_change {
+            self.notify(&user.location, name, vec![Consequence::NewAppsAdded]);
+        }
+        Ok(())
+    }
+
+    fn add_app_subjects(&mut self, user: &UserRecord, name: &str, sub: Sub) -> Result<(), Problem> {
+        let (state, mut added) = (self.on.state, self.app_subjects(user, |app| self.is_pending_app(app)));
+        let none = FormerSubjects { sub, public: None, by_app: BTreeMap::new() };
+        let mut former = state.former_subjects(name, sub).cloned().unwrap_or(none);
+        added.retain(|app, subject| !former.by_app.contains_key(app) && Some(&*subject) != user.sub.as_ref());
+        if added.is_empty() {
+            return Ok(());
+        }
+        for subject in added.values() {
+            match state.subject_use(subject) {
+                Some(SubjectUse::User(owner)) if owner == name => {}
+                Some(_) => return Err(super::subject_in_use(subject)),
+                None => {
+                    let owner = SubjectOwner { sub, user: Some(name.to_owned()), former: None };
+                    self.changes.push(Change::put(SubjectOwner::id(subject), &owner)?);
+                }
+            }
+        }
+        former.by_app.extend(added);
+        self.changes.push(Change::put(name, &former)?);
+        Ok(())
+    }
+}

@@ -1,0 +1,138 @@
+//! Plans and writes imports: one batch for the admin API, and a whole import for the console.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Records};
+use symbolon_core::admin::OnBehalfOf;
+use symbolon_core::admin::import::{Import, Report};
+use symbolon_core::ask::{Actor, Context, Known, Question, Receipt, Refusal, Unavailable, Work, Worked};
+use symbolon_core::fault::Invalid;
+use symbolon_core::state::{Permission, TokenGrant};
+
+use super::import_batches::{MAX_BODY_BYTES, MAX_PLAIN_PASSWORDS, question_of, report_of, split_import};
+use super::{Admin, with_receipt};
+use crate::http::middleware::read::{self, Params, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::middleware::routing::{Routes, post};
+use crate::http::{ApiError, App};
+
+/// The path below which request bodies may have [`MAX_BODY_BYTES`].
+pub(super) const PATH: &str = "/api/admin/import";
+
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/import", post(write_route)).route("/api/admin/import/plan", post(plan_route))
+}
+
+async fn plan_route(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Result<Response, ApiError> {
+    let (_, report) = plan_batch(&app, &admin, question_of(read::json(request, MAX_BODY_BYTES).await?)).await?;
+    Ok(to_json(report_of(report)).into_response())
+}
+
+async fn write_route(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (report, receipt) = write_batch(&app, &admin, read::json(request, MAX_BODY_BYTES).await?, &wait).await?;
+    Ok(with_receipt(report, &receipt))
+}
+
+/// What importing any number of records would do.
+pub(in crate::http) async fn plan(
+    app: &Arc<App>,
+    admin: &Admin,
+    records: Records,
+    options: &ImportOptions,
+) -> Result<ImportReport, ApiError> {
+    Ok(plan_all(app, admin, records, options).await?.1)
+}
+
+/// Imports any number of records. If the report has errors, nothing was written.
+pub(in crate::http) async fn run(
+    app: &Arc<App>,
+    admin: &Admin,
+    records: Records,
+    options: &ImportOptions,
+) -> Result<ImportReport, ApiError> {
+    let (batches, planned) = plan_all(app, admin, records, options).await?;
+    if !planned.errors.is_empty() {
+        return Ok(planned);
+    }
+    let mut report = ImportReport::default();
+    for batch in batches {
+        report.add(write_batch(app, admin, batch, &Wait::default()).await?.0);
+    }
+    Ok(report)
+}
+
+async fn plan_all(
+    app: &App,
+    admin: &Admin,
+    records: Records,
+    options: &ImportOptions,
+) -> Result<(Vec<ImportRequest>, ImportReport), ApiError> {
+    let options = options.clone();
+    let split = app.blocking_pool.compute(move || split_import(records, &options)).await;
+    let batches = match split.ok_or(Unavailable::Busy)? {
+        Ok(batches) => batches,
+        Err(errors) => return Ok((Vec::new(), ImportReport { errors, ..ImportReport::default() })),
+    };
+    let mut report = ImportReport::default();
+    for batch in &batches {
+        report.add(report_of(plan_batch(app, admin, question_of(batch.clone())).await?.1));
+    }
+    Ok((batches, report))
+}
+
+/// Plans a batch on the published view, on a thread that serves no requests.
+async fn plan_batch(app: &App, Admin(actor): &Admin, import: Import) -> Result<(Import, Report), ApiError> {
+    // The write checks a token's changes as well, but by then earlier batches may be written.
+    if let (Actor::ApiToken(token), true) = (actor, import.options.administrators) {
+        let allowed = token.check(Permission::Granted(TokenGrant::Administrators));
+        allowed.map_err(|denial| refuse(app, actor, import.subject(), Refusal::Forbidden(denial)))?;
+    }
+    if import.records.users.iter().filter(|user| user.password.is_some()).count() > MAX_PLAIN_PASSWORDS {
+        let problem = format!("a batch can have at most {MAX_PLAIN_PASSWORDS} plain passwords");
+        return Err(Refusal::from(Invalid::new("records", problem)).into());
+    }
+    let (view, now, crypto) = (Arc::clone(&app.handle.view()), app.clock.now(), app.crypto.clone());
+    // A node that is behind its peers may lack markers, and would restore deleted records.
+    if !view.is_caught_up {
+        return Err(ApiError::new(503, "unavailable", "this node is not ready").retry());
+    }
+    let planned = app.blocking_pool.compute(move || {
+        let report = import.plan(&Context { state: &view, known: &Known::default(), now, crypto: &crypto });
+        report.map(|report| (import, report))
+    });
+    Ok(planned.await.ok_or(Unavailable::Busy)?.map_err(Refusal::from)?)
+}
+
+async fn write_batch(
+    app: &App,
+    admin: &Admin,
+    request: ImportRequest,
+    wait: &Wait,
+) -> Result<(ImportReport, Receipt), ApiError> {
+    let (mut import, planned) = plan_batch(app, admin, question_of(request)).await?;
+    // One password at a time, so that sign-ins never queue behind an import.
+    for position in planned.unhashed.into_iter().filter(|_| planned.errors.is_empty()) {
+        let user = &mut import.records.users[position];
+        let Some(password) = user.password.clone() else { continue };
+        match app.blocking_pool.work(Work::HashPassword { password }).await {
+            Some(Worked::Hashed(hash)) => user.own_hash = Some(hash),
+            _ => return Err(Unavailable::Busy.into()),
+        }
+    }
+    let (actor, source) = (&admin.0, import.subject());
+    let (answer, receipt) = app.ask_replica(actor.clone(), OnBehalfOf(actor.clone(), import), wait.concern()).await?;
+    Ok((report_of(answer.map_err(|refusal| refuse(app, actor, source, refusal))?), receipt))
+}
+
+/// Records a refusal in the audit log.
+fn refuse(app: &App, actor: &Actor, source: String, refusal: Refusal) -> ApiError {
+    app.note_refusal(actor, Import::NAME, source, &refusal.to_string());
+    refusal.into()
+}

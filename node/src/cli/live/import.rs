@@ -1,0 +1,327 @@
+//! `symbolon import`: reads another server's files, has the node plan every batch, and then writes them.
+
+use std::collections::BTreeMap;
+use std::io::{self, IsTerminal, Read};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use serde::Deserialize;
+use serde_json::json;
+use symbolon_api::error::ErrorBody;
+use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest};
+use symbolon_api::settings::SettingsSection;
+use symbolon_import::{File, MAX_BYTES, Parsed, Source};
+use symbolon_server::http::split_import;
+use zeroize::Zeroizing;
+
+use super::import_plan::{self, Plan};
+use super::reach::RemoteNode;
+use super::{WaitArgs, applied, holders, show};
+use crate::cli::reply::Reply;
+use crate::cli::{Failure, confirm};
+
+/// The settings section that lists the Keycloak realms whose URLs the nodes serve.
+const REALMS: &str = "/api/admin/settings/keycloak";
+/// How often a request is sent while the node is busy, and the pause between attempts.
+const ATTEMPTS: usize = 10;
+const PAUSE: Duration = Duration::from_millis(500);
+
+#[derive(Subcommand)]
+pub(in crate::cli) enum ImportCommand {
+    /// Import users from a CSV file, as saved by a spreadsheet, Google Workspace or Entra ID.
+    Csv(ImportArgs),
+    /// Import users, groups and clients from a Keycloak realm export.
+    Keycloak {
+        #[command(flatten)]
+        args: ImportArgs,
+        /// The realm to import, if the files contain several.
+        #[arg(long, value_name = "NAME")]
+        realm: Option<String>,
+        /// Do not serve the realm's former URLs and issuer.
+        #[arg(long)]
+        no_realm_urls: bool,
+    },
+    /// Import users, second factors and clients from Authelia's files.
+    Authelia(ImportArgs),
+    /// Import users, groups, passkeys and clients from a Pocket ID export.
+    PocketId(ImportArgs),
+    /// Import users and groups from an LDIF file.
+    Ldif(ImportArgs),
+    /// Import users from an htpasswd file.
+    Htpasswd(ImportArgs),
+}
+
+#[derive(Args)]
+pub(in crate::cli) struct ImportArgs {
+    /// The exported files, or directories that contain them.
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Print the plan, and change nothing.
+    #[arg(long, conflicts_with = "yes")]
+    plan: bool,
+    /// Do not ask for confirmation. Required if standard input is not a terminal.
+    #[arg(long, short)]
+    yes: bool,
+    /// Let the source's administrators become administrators here, and allow mappings to administrative groups.
+    #[arg(long)]
+    administrators: bool,
+    /// A name for this source. Each record is imported once per source. Defaults to the format and the realm.
+    #[arg(long, value_name = "NAME")]
+    source: Option<String>,
+    /// Import a user under another name. Can be repeated.
+    #[arg(long, value_name = "OLD=NEW", value_parser = mapping)]
+    map_user: Vec<(String, String)>,
+    /// Import a group under another name, or add its members to an existing group. Can be repeated.
+    #[arg(long, value_name = "OLD=NEW", value_parser = mapping)]
+    map_group: Vec<(String, String)>,
+    /// Import an app under another client ID. Can be repeated.
+    #[arg(long, value_name = "OLD=NEW", value_parser = mapping)]
+    map_app: Vec<(String, String)>,
+    /// Leave out a user. Can be repeated.
+    #[arg(long, value_name = "NAME")]
+    skip_user: Vec<String>,
+    /// Leave out a group and its memberships. Can be repeated.
+    #[arg(long, value_name = "NAME")]
+    skip_group: Vec<String>,
+    /// Leave out an app. Can be repeated.
+    #[arg(long, value_name = "ID")]
+    skip_app: Vec<String>,
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+fn mapping(text: &str) -> Result<(String, String), String> {
+    let pair = text.rsplit_once('=').filter(|(old, new)| !old.is_empty() && !new.is_empty());
+    pair.map(|(old, new)| (old.to_owned(), new.to_owned())).ok_or_else(|| "use the form OLD=NEW".to_owned())
+}
+
+impl ImportCommand {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        use symbolon_import::{authelia, csv, htpasswd, keycloak, ldif, pocket_id};
+        match self {
+            ImportCommand::Csv(args) => args.run(node, "csv", &csv::read, false).await,
+            ImportCommand::Keycloak { args, realm, no_realm_urls } => {
+                let read = |files: &[File]| keycloak::read_realm(files, realm.as_deref());
+                args.run(node, "keycloak", &read, !no_realm_urls).await
+            }
+            ImportCommand::Authelia(args) => args.run(node, "authelia", &authelia::read, false).await,
+            ImportCommand::PocketId(args) => args.run(node, "pocket-id", &pocket_id::read, false).await,
+            ImportCommand::Ldif(args) => args.run(node, "ldif", &ldif::read, false).await,
+            ImportCommand::Htpasswd(args) => args.run(node, "htpasswd", &htpasswd::read, false).await,
+        }
+    }
+}
+
+impl ImportArgs {
+    async fn run(
+        self,
+        node: &RemoteNode,
+        format: &str,
+        read: &dyn Fn(&[File]) -> Parsed,
+        serves_realm: bool,
+    ) -> Result<(), Failure> {
+        if !self.plan && !self.yes && !io::stdin().is_terminal() {
+            return Err(Failure::Usage("standard input is not a terminal: add --plan or --yes".into()));
+        }
+        self.wait.query()?;
+        let mut options = self.options()?;
+        let parsed = read(&read_files(&self.files)?);
+        let Source { records, notes, realm } = parsed.map_err(|errors| Plan::of_errors(errors).fail(node))?;
+        let default = || realm.as_ref().map_or_else(|| format.to_owned(), |realm| format!("{format}/{realm}"));
+        options.source = self.source.clone().unwrap_or_else(default);
+        let batches = split_import(records, &options).map_err(|errors| Plan::of_errors(errors).fail(node))?;
+        let (report, batches) = plan(node, batches).await?;
+        let mut plan = Plan { report, notes, ..Plan::default() };
+        if !plan.report.errors.is_empty() {
+            return Err(plan.fail(node));
+        }
+        let realms = match realm.filter(|_| serves_realm) {
+            Some(realm) => with_realm(node, realm).await?,
+            None => None,
+        };
+        plan.realm_urls = realms.as_ref().and_then(|realms| realms.last().cloned());
+        let has_changes = plan.report.has_changes || realms.is_some();
+        let is_asked = has_changes && !self.plan && !self.yes;
+        match node.json {
+            true if is_asked => eprint!("{}", plan.text()),
+            true => {}
+            false => crate::cli::print(&plan.text())?,
+        }
+        if self.plan || !has_changes {
+            let outcome = if has_changes { "nothing changed: this is only the plan" } else { import_plan::UNCHANGED };
+            return plan.finish(node, outcome);
+        }
+        if is_asked && !confirm::ask("Import?")? {
+            return Err(Failure::Failed("canceled; nothing was changed".into()));
+        }
+        let last = self.write(node, realms, &batches).await?;
+        let applied = applied(last, &self.wait)?;
+        plan.imported = true;
+        plan.finish(node, &format!("imported from {}{}", options.source, holders(node, &applied.receipt).await))?;
+        applied.replicated
+    }
+
+    /// The options, without the name of the source.
+    fn options(&self) -> Result<ImportOptions, Failure> {
+        let map = |what: &str, pairs: &[(String, String)], skipped: &[String]| {
+            let mut map = BTreeMap::new();
+            for (old, new) in pairs {
+                let is_remapped = map.insert(old.clone(), new.clone()).is_some_and(|earlier| earlier != *new);
+                if is_remapped || skipped.contains(old) {
+                    return Err(Failure::Usage(format!("the {what} {old:?} is mapped twice, or mapped and skipped")));
+                }
+            }
+            Ok(map)
+        };
+        Ok(ImportOptions {
+            source: String::new(),
+            administrators: self.administrators,
+            map_users: map("user", &self.map_user, &self.skip_user)?,
+            map_groups: map("group", &self.map_group, &self.skip_group)?,
+            map_apps: map("app", &self.map_app, &self.skip_app)?,
+            skip_users: self.skip_user.iter().cloned().collect(),
+            skip_groups: self.skip_group.iter().cloned().collect(),
+            skip_apps: self.skip_app.iter().cloned().collect(),
+        })
+    }
+
+    /// Writes the realms and the batches, and returns the last response. Only that one waits for replication: a peer
+    /// that has the last write has all earlier ones.
+    async fn write(
+        &self,
+        node: &RemoteNode,
+        realms: Option<Vec<String>>,
+        batches: &[ImportRequest],
+    ) -> Result<Reply, Failure> {
+        let (query, mut last) = (self.wait.query()?, None);
+        // The settings come first, because a caller who may import can lack the right to change them.
+        if let Some(realms) = realms {
+            let body = json!({ "values": { "realms": realms } });
+            let refused = |failure: Failure| {
+                Failure::Failed(format!(
+                    "{}\nto import without the realm's URLs, add --no-realm-urls",
+                    failure.message()
+                ))
+            };
+            last = Some(node.ask(("PATCH", &format!("{REALMS}{query}")), Some(&body)).await.map_err(refused)?);
+        }
+        let bar = progress("Importing", batches);
+        for (index, batch) in batches.iter().enumerate() {
+            let path = format!("/api/admin/import{}", if index + 1 == batches.len() { query.as_str() } else { "" });
+            let interrupted = |failure: Failure| {
+                let remedy = "the import is incomplete: run the same command again to finish it";
+                Failure::Failed(format!("{}\n{remedy}", failure.message()))
+            };
+            last = Some(post(node, &path, batch).await.map_err(interrupted)?);
+            bar.inc(size(batch));
+        }
+        last.ok_or_else(|| Failure::Failed(import_plan::UNCHANGED.into()))
+    }
+}
+
+/// The report of all batches, and those of them that change something.
+async fn plan(node: &RemoteNode, batches: Vec<ImportRequest>) -> Result<(ImportReport, Vec<ImportRequest>), Failure> {
+    let bar = progress("Checking", &batches);
+    let (mut report, mut pending) = (ImportReport::default(), Vec::new());
+    for batch in batches {
+        let planned: ImportReport = post(node, "/api/admin/import/plan", &batch).await?.decode()?;
+        bar.inc(size(&batch));
+        pending.extend(planned.has_changes.then_some(batch));
+        report.add(planned);
+        if report.errors.len() == ImportReport::MAX_ERRORS {
+            break;
+        }
+    }
+    Ok((report, pending))
+}
+
+/// Sends a batch, and repeats it while the node is busy. That is safe, because no record is written twice.
+async fn post(node: &RemoteNode, path: &str, batch: &ImportRequest) -> Result<Reply, Failure> {
+    let (body, endpoint) = (serde_json::to_vec(batch).map_err(|e| Failure::Failed(e.to_string()))?, ("POST", path));
+    let body = Zeroizing::new(body);
+    let send = || node.send_bytes(&node.origin, endpoint, Some(("application/json", body.to_vec())));
+    let mut answer = send().await.map_err(Failure::Failed)?;
+    for _ in 1..ATTEMPTS {
+        if answer.status != 503 {
+            break;
+        }
+        tokio::time::sleep(PAUSE).await;
+        answer = send().await.map_err(Failure::Failed)?;
+    }
+    match (answer.status, ErrorBody::deserialize(&answer.body)) {
+        (404, _) => Err(Failure::Failed(format!("{} does not support imports: upgrade it first", node.origin))),
+        (400..=499, Ok(error)) => Err(Failure::Failed(error.message)),
+        _ => Ok(Reply::new(&node.origin, endpoint, answer.success(&node.origin).map_err(Failure::Failed)?.body)),
+    }
+}
+
+/// The realms whose URLs are served, followed by this one. `None` if it is among them already.
+async fn with_realm(node: &RemoteNode, realm: String) -> Result<Option<Vec<String>>, Failure> {
+    let answer = node.answer(("GET", REALMS), None).await?;
+    let mut realms = Vec::new();
+    if answer.status != 404 {
+        let body = answer.success(&node.origin).map_err(Failure::Failed)?.body;
+        let section: SettingsSection = Reply::new(&node.origin, ("GET", REALMS), body).decode()?;
+        let listed = section.values.get("realms").and_then(|realms| realms.as_array()).into_iter().flatten();
+        realms.extend(listed.filter_map(|name| name.as_str()).map(str::to_owned));
+    }
+    Ok((!realms.contains(&realm)).then(|| [realms, vec![realm]].concat()))
+}
+
+fn size(ImportRequest { records, .. }: &ImportRequest) -> u64 {
+    (records.scopes.len() + records.groups.len() + records.users.len() + records.apps.len()) as u64
+}
+
+/// A progress bar on standard error, which is hidden unless that is a terminal.
+fn progress(action: &'static str, batches: &[ImportRequest]) -> ProgressBar {
+    let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len} records, {eta} left");
+    let bar = ProgressBar::new(batches.iter().map(size).sum()).with_message(action);
+    bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar())).with_finish(ProgressFinish::AndClear)
+}
+
+/// Reads the files, and the regular files in the directories. Their total size is checked first.
+fn read_files(arguments: &[PathBuf]) -> Result<Vec<File>, Failure> {
+    let unreadable = |path: &Path, error: io::Error| Failure::Failed(format!("{}: {error}", path.display()));
+    let mut paths = Vec::new();
+    for argument in arguments {
+        if !argument.is_dir() {
+            paths.push(argument.clone());
+            continue;
+        }
+        let entries =
+            std::fs::read_dir(argument).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+        let mut files: Vec<PathBuf> = entries.map_err(|error| unreadable(argument, error))?;
+        files.retain(|path| path.is_file());
+        if files.is_empty() {
+            return Err(Failure::Failed(format!("{}: the directory contains no files", argument.display())));
+        }
+        files.sort();
+        paths.extend(files);
+    }
+    let too_large = |path: &Path| {
+        let limit = MAX_BYTES >> 20;
+        Failure::Failed(format!(
+            "{}: the files exceed the limit of {limit} MiB: import them in parts",
+            path.display()
+        ))
+    };
+    let (mut room, mut sizes) = (MAX_BYTES as u64, Vec::new());
+    for path in &paths {
+        let size = std::fs::metadata(path).map_err(|error| unreadable(path, error))?.len();
+        room = room.checked_sub(size).ok_or_else(|| too_large(path))?;
+        sizes.push(size);
+    }
+    let mut files = Vec::new();
+    for (path, size) in paths.iter().zip(sizes) {
+        // A pipe has no size, so reading is limited as well.
+        let (mut bytes, limit) = (Zeroizing::new(Vec::with_capacity(size as usize + 1)), size + room);
+        let read = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes));
+        room = limit
+            .checked_sub(read.map_err(|error| unreadable(path, error))? as u64)
+            .ok_or_else(|| too_large(path))?;
+        files.push(File { name: show::printable(&path.display().to_string()), bytes });
+    }
+    Ok(files)
+}
