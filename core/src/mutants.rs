@@ -260,6 +260,8 @@ pub enum Mutant {
     CodeUnjudged,
     SubFromName,
     OtherPasswordOpens,
+    RehashOutlivesPassword,
+    RehashRewritesCredential,
     ConsentCoversMore,
     ReadsDoNotWait,
     SecondAppUntold,

@@ -52,6 +52,9 @@ impl Capability {
     /// The node evaluates HBAC rules, and never treats a Kerberos session as a fresh sign-in.
     pub const KERBEROS: Capability = Capability(17);
 
+    /// The node verifies imported hashes of passwords and client secrets.
+    pub const IMPORTED_HASHES: Capability = Capability(18);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -68,6 +71,7 @@ impl Capability {
         Self::SAML,
         Self::MCP,
         Self::KERBEROS,
+        Self::IMPORTED_HASHES,
     ];
 }
 

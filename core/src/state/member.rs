@@ -23,6 +23,7 @@ use super::exchange::ExchangeRule;
 use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::factor_resets::{Enrolments, FactorResets};
 use super::group::{Group, Membership};
+use super::imported_hash::{ImportedPassword, ImportedSecret};
 use super::issuer::TrustedIssuer;
 use super::mcp::McpServerMark;
 use super::policy::{ClusterPolicies, FilePolicyStart};
@@ -41,6 +42,7 @@ use crate::fault::Invalid;
 pub const TABLE: &[Kind] = &[
     held::<Client>(),
     held::<ClientSecret>(),
+    held::<ImportedSecret>(),
     held::<AppLogo>(),
     denials(status::CLIENTS, "client_statuses"),
     plain::<Scope>(),
@@ -49,6 +51,7 @@ pub const TABLE: &[Kind] = &[
     held::<Profile>(),
     held::<Sub>(),
     held::<Credential>(),
+    held::<ImportedPassword>(),
     denials(status::USERS, "user_statuses"),
     held::<Authenticator>(),
     held::<Passkey>(),

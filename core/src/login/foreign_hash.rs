@@ -1,0 +1,221 @@
+//! Hashes of passwords and client secrets that another server computed: their algorithms, their cost limits, and the
+//! changes that store them. The node computes the hashes.
+
+mod formats;
+
+use data_encoding::HEXLOWER;
+
+use crate::ask::{Change, Context};
+use crate::fault::Invalid;
+use crate::state::{
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, Credential, ImportedPassword, ImportedSecret, Sub,
+};
+
+/// The most memory that checking one hash may require, in KiB.
+const MAX_MEMORY_KIB: u64 = 128 * 1024;
+/// The limit on Argon2's memory times its passes, in KiB.
+const MAX_ARGON2_WORK_KIB: u64 = 1024 * 1024;
+/// The limit on scrypt's memory times its parallelism, in KiB.
+const MAX_SCRYPT_WORK_KIB: u64 = 256 * 1024;
+/// The most lanes of Argon2, and the greatest parallelism of scrypt.
+const MAX_LANES: u32 = 16;
+const MAX_SCRYPT_BLOCK_SIZE: u32 = 32;
+const MAX_BCRYPT_COST: u32 = 14;
+const MAX_PBKDF2_ITERATIONS: u32 = 3_000_000;
+const MAX_SHA_CRYPT_ROUNDS: u32 = 1_000_000;
+
+/// A hash in a supported format, within the cost limits.
+#[derive(Clone, PartialEq, Eq)]
+pub struct ForeignHash {
+    text: String,
+    scheme: Scheme,
+    salt: Vec<u8>,
+    output: Vec<u8>,
+}
+
+/// A hash algorithm with its cost parameters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "the parameters are those of each algorithm's specification")]
+pub enum Scheme {
+    Argon2 { variant: Argon2Variant, version: u32, memory_kib: u32, passes: u32, lanes: u32 },
+    Bcrypt { cost: u32, prehash: Prehash },
+    Pbkdf2 { digest: Digest, iterations: u32 },
+    Scrypt { log_n: u8, r: u32, p: u32 },
+    ShaCrypt { digest: Digest, rounds: u32 },
+    SaltedSha { digest: Digest },
+}
+
+/// The variants of Argon2 (RFC 9106).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "each is the variant of its name")]
+pub enum Argon2Variant {
+    D,
+    I,
+    Id,
+}
+
+/// What bcrypt receives as its key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Prehash {
+    /// The first 72 bytes of the password.
+    None,
+    /// The password's SHA-256 in base64: version 1 of passlib's `bcrypt-sha256`.
+    Sha256,
+    /// The password's HMAC-SHA-256 in base64, keyed with the encoded salt: version 2.
+    HmacSha256,
+}
+
+/// A hash function.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "each is the function of its name")]
+pub enum Digest {
+    Sha1,
+    Sha224,
+    Sha256,
+    Sha384,
+    Sha512,
+}
+
+/// Parses a hash as the source stored it.
+///
+/// # Errors
+/// If the scheme is not supported, the hash is malformed, or it exceeds the cost limits. The error names the scheme,
+/// and contains no part of the hash.
+pub fn parse(text: &str) -> Result<ForeignHash, Invalid> {
+    let text = text.trim_ascii();
+    let (scheme, salt, output) = formats::read(text)?;
+    if !scheme.is_within_limits() {
+        let name = scheme.name();
+        return Err(refusal(format!("the {name} hash exceeds the cost limits for imported hashes")));
+    }
+    Ok(ForeignHash { text: text.to_owned(), scheme, salt, output })
+}
+
+/// The changes that give a new user an imported password. Every member needs `Capability::IMPORTED_HASHES`.
+///
+/// # Errors
+/// If a value is beyond its bounds.
+pub fn password_changes(on: &Context<'_>, user: &str, sub: Sub, hash: &ForeignHash) -> Result<Vec<Change>, Invalid> {
+    let reference = format!("{}{}", ImportedPassword::PREFIX, HEXLOWER.encode(&*on.crypto.bytes::<12>()));
+    let imported = ImportedPassword { reference: reference.clone(), hash: hash.text.clone(), is_upgraded: false };
+    Ok(vec![Change::put(user, &imported)?, Change::put(user, &Credential::new(reference, on.now.wall, sub))?])
+}
+
+/// The changes that give a new client an imported secret, instead of any other [`ClientSecret`]. `client` is the value
+/// that is stored with them. Every member needs `Capability::IMPORTED_HASHES`.
+///
+/// # Errors
+/// If the client does not send its secret to the token endpoint, so that a hash cannot verify it.
+pub fn secret_changes(
+    on: &Context<'_>,
+    id: &str,
+    client: &Client,
+    hash: &ForeignHash,
+) -> Result<Vec<Change>, Invalid> {
+    let sends_secret = matches!(client.auth_method, ClientAuthMethod::SecretBasic | ClientAuthMethod::SecretPost);
+    if !sends_secret || client.protocol() != AppProtocol::OpenId {
+        let problem = "a hashed secret requires client_secret_basic or client_secret_post";
+        return Err(Invalid::new("secret_hash", problem));
+    }
+    let reference = *on.crypto.bytes::<32>();
+    let imported = ImportedSecret { reference, foreign: Some(hash.text.clone()), upgraded: None };
+    let secret = ClientSecret { current: reference, former: None, registration: None, creation: client.creation };
+    Ok(vec![Change::put(id, &imported)?, Change::put(id, &secret)?])
+}
+
+fn refusal(problem: impl Into<String>) -> Invalid {
+    Invalid::new("password_hash", problem)
+}
+
+impl ForeignHash {
+    /// The algorithm and its parameters.
+    pub fn scheme(&self) -> Scheme {
+        self.scheme
+    }
+
+    /// The salt, as the algorithm receives it.
+    pub fn salt(&self) -> &[u8] {
+        &self.salt
+    }
+
+    /// What the algorithm returns for the correct password.
+    pub fn output(&self) -> &[u8] {
+        &self.output
+    }
+}
+
+impl Scheme {
+    /// The algorithm's name.
+    pub fn name(self) -> &'static str {
+        match self {
+            Scheme::Argon2 { .. } => "Argon2",
+            Scheme::Bcrypt { .. } => "bcrypt",
+            Scheme::Pbkdf2 { .. } => "PBKDF2",
+            Scheme::Scrypt { .. } => "scrypt",
+            Scheme::ShaCrypt { .. } => "SHA-crypt",
+            Scheme::SaltedSha { .. } => "SSHA",
+        }
+    }
+
+    /// The hash function, if the algorithm offers a choice.
+    pub fn digest(self) -> Option<Digest> {
+        match self {
+            Scheme::Pbkdf2 { digest, .. } | Scheme::ShaCrypt { digest, .. } | Scheme::SaltedSha { digest } => {
+                Some(digest)
+            }
+            Scheme::Argon2 { .. } | Scheme::Bcrypt { .. } | Scheme::Scrypt { .. } => None,
+        }
+    }
+
+    /// A number that is proportional to the time of one check, among schemes with the same name and digest.
+    pub fn work(self) -> u64 {
+        match self {
+            Scheme::Argon2 { memory_kib, passes, .. } => u64::from(memory_kib) * u64::from(passes),
+            Scheme::Bcrypt { cost, .. } => 2u64.saturating_pow(cost),
+            Scheme::Pbkdf2 { iterations: count, .. } | Scheme::ShaCrypt { rounds: count, .. } => count.into(),
+            Scheme::Scrypt { p, .. } => self.memory_kib().saturating_mul(p.into()),
+            Scheme::SaltedSha { .. } => 1,
+        }
+    }
+
+    fn memory_kib(self) -> u64 {
+        match self {
+            Scheme::Argon2 { memory_kib, .. } => memory_kib.into(),
+            Scheme::Scrypt { log_n, r, .. } => 2u64.saturating_pow(log_n.into()).saturating_mul(r.into()) / 8,
+            _ => 0,
+        }
+    }
+
+    fn is_within_limits(self) -> bool {
+        self.memory_kib() <= MAX_MEMORY_KIB
+            && match self {
+                Scheme::Argon2 { lanes, .. } => lanes <= MAX_LANES && self.work() <= MAX_ARGON2_WORK_KIB,
+                Scheme::Bcrypt { cost, .. } => cost <= MAX_BCRYPT_COST,
+                Scheme::Pbkdf2 { iterations, .. } => iterations <= MAX_PBKDF2_ITERATIONS,
+                Scheme::Scrypt { r, p, .. } => {
+                    r <= MAX_SCRYPT_BLOCK_SIZE && p <= MAX_LANES && self.work() <= MAX_SCRYPT_WORK_KIB
+                }
+                Scheme::ShaCrypt { rounds, .. } => rounds <= MAX_SHA_CRYPT_ROUNDS,
+                Scheme::SaltedSha { .. } => true,
+            }
+    }
+}
+
+impl Digest {
+    /// The length of the function's output.
+    pub fn bytes(self) -> usize {
+        match self {
+            Digest::Sha1 => 20,
+            Digest::Sha224 => 28,
+            Digest::Sha256 => 32,
+            Digest::Sha384 => 48,
+            Digest::Sha512 => 64,
+        }
+    }
+}
+
+impl std::fmt::Debug for ForeignHash {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ForeignHash").field("scheme", &self.scheme).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,124 @@
+//! The hashes of passwords and client secrets that were imported from another server.
+//!
+//! The [`Credential`] or [`ClientSecret`] contains only a random reference, and the hash is in a separate cell that
+//! names this reference. An upgrade replaces that cell and never writes the credential. So it cannot conflict with a
+//! new password or secret, and it counts only while the credential that it names is current. A build without these
+//! cells treats the reference as a hash that nothing matches.
+
+use minicbor::{Decode, Encode};
+
+use super::text::check_text;
+use super::{ClientSecret, Collection, Credential, Member, View, status};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+
+/// The maximum length of an imported hash.
+pub const MAX_IMPORTED_HASH_BYTES: usize = 512;
+
+/// The hash of an imported password, by login name.
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct ImportedPassword {
+    /// The `password` field of the credential to which the hash belongs.
+    #[n(0)]
+    pub reference: String,
+    /// The hash as the source stored it or, after the upgrade, Argon2id in PHC string form.
+    #[n(1)]
+    pub hash: String,
+    /// Whether this cluster computed the hash.
+    #[n(2)]
+    pub is_upgraded: bool,
+}
+
+/// The hash of an imported client secret, by client ID. Exactly one of `foreign` and `upgraded` is set.
+#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct ImportedSecret {
+    /// The value that stands for this secret in the client's [`ClientSecret`].
+    #[n(0)]
+    #[cbor(with = "minicbor::bytes")]
+    pub reference: [u8; 32],
+    /// The hash as the source stored it, until the client first authenticates.
+    #[n(1)]
+    pub foreign: Option<String>,
+    /// SHA-256 of the secret, from then on.
+    #[n(2)]
+    #[cbor(with = "minicbor::bytes")]
+    pub upgraded: Option<[u8; 32]>,
+}
+
+impl ImportedPassword {
+    /// The start of every reference. No password hash starts like this.
+    pub(crate) const PREFIX: &str = "imported ";
+}
+
+impl View {
+    /// The hash with which to check one of a user's passwords. `None` if the password was imported, and its hash has
+    /// not arrived.
+    pub fn password_hash<'a>(&'a self, user: &str, credential: &'a Credential) -> Option<&'a str> {
+        match self.imported_password(user, credential) {
+            Some(imported) => Some(&imported.hash),
+            None => Some(credential.password.as_str()).filter(|hash| !hash.starts_with(ImportedPassword::PREFIX)),
+        }
+    }
+
+    /// The user's password, if it still has the hash that another server computed.
+    pub fn foreign_password(&self, user: &str) -> Option<&ImportedPassword> {
+        self.imported_password(user, self.credential(user)?).filter(|imported| !imported.is_upgraded)
+    }
+
+    /// The users whose passwords still have foreign hashes. This reads every imported user.
+    pub fn foreign_passwords(&self) -> impl Iterator<Item = (&str, &ImportedPassword)> {
+        self.ids(ImportedPassword::COLLECTION, "").filter_map(|user| Some((&**user, self.foreign_password(user)?)))
+    }
+
+    fn imported_password(&self, user: &str, credential: &Credential) -> Option<&ImportedPassword> {
+        let belongs = |imported: &ImportedPassword| {
+            imported.reference == credential.password || mutants::on(Mutant::RehashOutlivesPassword)
+        };
+        self.latest_of(user, belongs).filter(|_| self.knows(ImportedPassword::COLLECTION))
+    }
+
+    /// The imported hash of a client's current or former secret.
+    pub fn imported_secret(&self, id: &str) -> Option<&ImportedSecret> {
+        self.cell(ImportedSecret::COLLECTION, id).filter(|_| self.knows(ImportedSecret::COLLECTION))?;
+        let ClientSecret { current, former, .. } = self.client_secret(id)?;
+        self.latest_of(id, |imported: &ImportedSecret| {
+            imported.reference == *current || former.as_ref().is_some_and(|former| former.hash == imported.reference)
+        })
+    }
+}
+
+impl Member for ImportedPassword {
+    const COLLECTION: Collection = Collection(59);
+    const NAME: &'static str = "imported_passwords";
+    const IS_SECRET: bool = true;
+
+    fn check(&self) -> Result<(), Invalid> {
+        check_text("password_hash", &self.reference, MAX_IMPORTED_HASH_BYTES)?;
+        check_text("password_hash", &self.hash, MAX_IMPORTED_HASH_BYTES)
+    }
+}
+
+impl Member for ImportedSecret {
+    const COLLECTION: Collection = Collection(60);
+    const NAME: &'static str = "imported_client_secrets";
+    const HIDDEN_BY: Option<Collection> = Some(status::CLIENTS);
+    const IS_SECRET: bool = true;
+
+    fn check(&self) -> Result<(), Invalid> {
+        check_text("secret_hash", self.foreign.as_deref().unwrap_or_default(), MAX_IMPORTED_HASH_BYTES)
+    }
+}
+
+impl std::fmt::Debug for ImportedPassword {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("ImportedPassword")
+    }
+}
+
+impl std::fmt::Debug for ImportedSecret {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("ImportedSecret")
+    }
+}
