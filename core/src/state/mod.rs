@@ -27,6 +27,8 @@ mod found;
 mod grant;
 mod group;
 mod import_marker;
+||||||| 861cdb51
+mod imported_hash;
 mod invitation;
 mod issuer;
 mod listed;
@@ -91,6 +93,8 @@ pub use found::Aliases;
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
 pub use import_marker::ImportMarker;
+||||||| 861cdb51
+pub use imported_hash::{ImportedPassword, ImportedSecret, MAX_IMPORTED_HASH_BYTES};
 pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInvitation};
 pub use issuer::TrustedIssuer;
 pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_until};
