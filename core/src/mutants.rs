@@ -200,6 +200,12 @@ pub enum Mutant {
     PasswordPolicyIgnored,
     SecondFactorUnasked,
     AnyPasskeyIsTwoFactors,
+    // Imported identities.
+    FormerSubjectIgnored,
+    ImportedSubReused,
+    SharedSubjectServed,
+    ImportedAuthenticatorSkipped,
+    ImportedPasskeyOptional,
     // Renames.
     RenameReachesAllApps,
     ContestedAliasResolves,

@@ -9,6 +9,7 @@ mod directory;
 mod enrolment;
 mod form_secret;
 pub mod hbac;
+pub mod imported;
 mod kerberos;
 mod link;
 mod listing;

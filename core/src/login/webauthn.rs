@@ -196,7 +196,7 @@ fn authenticator_data(object: &[u8]) -> Option<&[u8]> {
 }
 
 /// The key in a COSE key (RFC 9052, section 7). Its type, its curve and its algorithm have to fit together.
-fn public_key(cose: &[u8]) -> Option<JwsPublicKey> {
+pub(super) fn public_key(cose: &[u8]) -> Option<JwsPublicKey> {
     let mut d = Decoder::new(cose);
     let (mut kind, mut algorithm, mut curve, mut parts) = (0, 0, 0, [&[][..]; 3]);
     for _ in 0..d.map().ok()?? {

@@ -31,6 +31,9 @@ impl Capability {
     /// The node reserves the new names of renamed users and groups.
     pub const RENAMES: Capability = Capability(9);
 
+    /// The node reads the former subjects, TOTP keys and passkey user handles of imported users.
+    pub const IMPORTED_IDENTITIES: Capability = Capability(19);
+
     /// The node accepts reusable invitations, and revokes them when a backup is accepted.
     pub const USER_INVITATIONS: Capability = Capability(10);
 
@@ -68,6 +71,7 @@ impl Capability {
         Self::SAML,
         Self::MCP,
         Self::KERBEROS,
+        Self::IMPORTED_IDENTITIES,
     ];
 }
 

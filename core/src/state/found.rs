@@ -11,6 +11,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use minicbor::Decoder;
 
+use super::former_subject::SubjectIndex;
 use super::name::{form, is_address, is_plain, spelled};
 use super::{CellId, Member, Namespace, Profile, User, Value, View};
 use crate::crdt::{Cell, DottedStore};
@@ -21,7 +22,7 @@ use crate::mutants::{self, Mutant};
 ///
 /// A user may be listed under a name that they no longer have, so callers must check the user's cells.
 #[derive(Clone, Default)]
-pub struct Aliases(OrdMap<Shelf, Arc<[Arc<str>]>>);
+pub struct Aliases(OrdMap<Shelf, Arc<[Arc<str>]>>, SubjectIndex);
 
 /// The CBOR keys of two fields of [`Profile`].
 const EMAIL: u32 = 8;
@@ -41,7 +42,7 @@ impl Aliases {
         }
         listed.sort_unstable();
         listed.dedup();
-        let mut aliases = Aliases::default();
+        let mut aliases = Aliases(OrdMap::new(), SubjectIndex::of(cells));
         for users in listed.chunk_by(|one, next| one.0 == next.0) {
             aliases.0.insert(users[0].0, users.iter().map(|(_, user)| user.clone()).collect());
         }
@@ -50,11 +51,17 @@ impl Aliases {
 
     /// Updates the index after a user's profile changed.
     pub fn note(&mut self, cells: &DottedStore<CellId, Value>, changed: &CellId) {
+        self.1.note(cells, changed);
         if changed.collection != Profile::COLLECTION {
             return;
         }
         let Some(cell) = cells.get(changed) else { return };
         indexed(&changed.id, cell, |name| self.list(cells, shelf(name), &changed.id));
+    }
+
+    /// The index of users by subject identifier.
+    pub(super) fn subjects(&self) -> &SubjectIndex {
+        &self.1
     }
 
     fn list(&mut self, cells: &DottedStore<CellId, Value>, at: Shelf, user: &Arc<str>) {

@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 
 use super::cell_id::CellName;
 use super::{
-    CellId, Claims, Collection, ConflictRule, Credential, Group, Member, Membership, OwnClaims, Profile,
-    PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
+    CellId, Claims, Collection, ConflictRule, Credential, FormerSubjects, Group, Member, Membership, OwnClaims,
+    Profile, PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
 };
 use crate::crdt::{Cell, Dot, Hlc, NodeId, Sibling, earliest, latest};
 use crate::crypto::{JwsAlgorithm, JwsVerifier};
@@ -40,7 +40,7 @@ pub struct User<'a> {
     pub sub: Sub,
     /// What is known of them.
     pub profile: &'a Profile,
-    /// Whether they were disabled.
+    /// Whether they were disabled, or have a [contested subject](View::contested_subject).
     pub is_disabled: bool,
 }
 
@@ -143,7 +143,11 @@ impl View {
 
     /// Whether a subject is denied: one denial among concurrent statements is enough.
     pub fn is_denied(&self, denials: Collection, id: &str) -> bool {
-        self.cell(denials, id).is_some_and(|cell| cell.siblings().any(|sibling| status::denies(sibling.value)))
+        let is_understood = |value| {
+            status::needs_former_subjects(value) && denials == status::USERS && self.knows(FormerSubjects::COLLECTION)
+        };
+        let denies = |value| status::denies(value) && !is_understood(value);
+        self.cell(denials, id).is_some_and(|cell| cell.siblings().any(|sibling| denies(sibling.value)))
     }
 
     /// Whether a token signing key was withdrawn by an administrator.
@@ -162,6 +166,7 @@ impl View {
         let sub = *self.get::<Sub>(name)?;
         let profile = self.profile(name, sub)?;
         let is_disabled = self.is_denied(status::USERS, name) && !mutants::on(Mutant::DisabledUserServed);
+        let is_disabled = is_disabled || self.contested_subject(name, sub).is_some();
         Some(User { sub, profile, is_disabled })
     }
 

@@ -6,8 +6,13 @@ use super::{
 };
 
 /// Each capability is required while its collection has a member.
-const REQUIRED: &[(Capability, Collection)] =
-    &[(Capability::POLICIES, ClusterPolicies::COLLECTION), (Capability::MCP, McpServerMark::COLLECTION)];
+const REQUIRED: &[(Capability, Collection)] = &[
+    (Capability::POLICIES, ClusterPolicies::COLLECTION),
+    (Capability::MCP, McpServerMark::COLLECTION),
+    (Capability::IMPORTED_IDENTITIES, super::FormerSubjects::COLLECTION),
+    (Capability::IMPORTED_IDENTITIES, super::TotpKey::COLLECTION),
+    (Capability::IMPORTED_IDENTITIES, super::PasskeyHandle::COLLECTION),
+];
 
 impl Collection {
     /// Whether a change to this collection may change the required capabilities.

@@ -22,6 +22,8 @@ pub const INVITATIONS: Collection = Collection(46);
 const DENIED: &[u8] = &[0];
 /// The CBOR number 1.
 const REINSTATED: &[u8] = &[1];
+/// The CBOR number 2.
+const ENABLED_WITH_FORMER_SUBJECTS: &[u8] = &[2];
 
 /// The value that denies.
 pub fn denied() -> Value {
@@ -31,6 +33,17 @@ pub fn denied() -> Value {
 /// The value that lifts a denial.
 pub fn reinstated() -> Value {
     Value::from_bytes(REINSTATED)
+}
+
+/// The status of an enabled user who has former subjects. A build that would give apps another `sub` does not know this
+/// value, so it treats the user as disabled, even after a downgrade.
+pub fn enabled_with_former_subjects() -> Value {
+    Value::from_bytes(ENABLED_WITH_FORMER_SUBJECTS)
+}
+
+/// Whether a value is [`enabled_with_former_subjects`].
+pub(super) fn needs_former_subjects(value: &Value) -> bool {
+    value.raw() == ENABLED_WITH_FORMER_SUBJECTS
 }
 
 /// Whether a value denies. An unknown value from a newer build counts as a denial, so that the check fails closed.

@@ -305,10 +305,27 @@ impl Sub {
         sub
     }
 
+    /// The identifier of an imported user whose `sub` is missing or is not a usable UUID. Every node derives the same one.
+    pub(crate) fn of_import(cluster: &str, user: &str, seed: &str, generation: u32) -> Sub {
+        let parts = [cluster, user, seed, &generation.to_string()];
+        let mut sub = Sub::derived("symbolon 2026 subject of an imported user", &parts);
+        sub.0[7] &= !Sub::FROM_OUTSIDE;
+        sub
+    }
+
+    /// Parses a UUID with hyphens, in upper or lower case.
+    pub fn parse(text: &str) -> Option<Sub> {
+        if !text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) {
+            return None;
+        }
+        let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(text.replace('-', "").as_bytes()).ok()?;
+        bytes.try_into().ok().map(Sub)
+    }
+
     /// A bit of the eighth byte. It distinguishes identifiers for external accounts from those for the users file.
     const FROM_OUTSIDE: u8 = 0x80;
 
-    fn is_from_outside(self) -> bool {
+    pub(crate) fn is_from_outside(self) -> bool {
         self.0[6] >> 4 == 8 && self.0[7] & Sub::FROM_OUTSIDE != 0
     }
 
