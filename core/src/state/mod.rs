@@ -23,11 +23,12 @@ mod exchange;
 mod factor;
 mod factor_resets;
 mod factor_usability;
+mod former_subject;
 mod found;
 mod grant;
 mod group;
 mod import_marker;
-||||||| 861cdb51
+mod imported_factor;
 mod imported_hash;
 mod invitation;
 mod issuer;
@@ -89,11 +90,13 @@ pub use factor::{
 };
 pub use factor_resets::{Enrolments, FactorResets, ResetCounts};
 pub use factor_usability::PasskeyLockout;
+pub use former_subject::{FormerSubjects, MAX_SUBJECT_BYTES, SubjectOwner, SubjectUse};
 pub use found::Aliases;
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
 pub use import_marker::ImportMarker;
-||||||| 861cdb51
+pub(crate) use imported_factor::parent_domains;
+pub use imported_factor::{PasskeyHandle, TotpAlgorithm, TotpKey};
 pub use imported_hash::{ImportedPassword, ImportedSecret, MAX_IMPORTED_HASH_BYTES};
 pub use invitation::{InvitationCreator, InvitationStatus, InvitationUse, UserInvitation};
 pub use issuer::TrustedIssuer;

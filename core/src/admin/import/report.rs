@@ -93,7 +93,7 @@ pub enum Consequence {
     NewAppsAdded,
     #[error("admits no one until you run `symbolon app set ID for=GROUP`")]
     AppAdmitsNobody,
-    #[error("needs a new client secret from `symbolon app rotate-secret ID`; reason: {0}")]
+    #[error("needs a new client secret from `symbolon app secret ID`; reason: {0}")]
     SecretLost(String),
 }
 
