@@ -57,6 +57,7 @@ mod hostile;
 mod hosts;
 mod http;
 mod identity;
+mod import;
 mod init;
 mod invitation_links;
 mod invited;

@@ -8,6 +8,7 @@ mod figure;
 mod flow;
 mod forward_auth;
 mod grants;
+mod import;
 mod load;
 mod machine;
 mod pages;
@@ -66,6 +67,8 @@ enum Part {
     Idle,
     /// Resource usage of a node with 10,000, 100,000 and 1,000,000 users.
     Users,
+    /// Time and peak memory of `symbolon import` with 10,000 and 100,000 users.
+    Import,
     /// Response times of console pages with 100,000 users and 1,000 apps, while users are continuously updated.
     Pages,
     /// Resource usage of a node with 64,000 and 640,000 active grants that have single-use refresh tokens.
@@ -89,6 +92,8 @@ struct Pace {
     idle: Duration,
     /// Numbers of users, growing.
     users: &'static [u64],
+    /// The numbers of users in the two imports that are compared.
+    imports: [u64; 2],
     /// Numbers of open grants, growing.
     grants: &'static [usize],
     /// The number of people on the node whose pages are measured.
@@ -103,6 +108,7 @@ const FULL: Pace = Pace {
     changes: 200,
     idle: Duration::from_secs(64),
     users: &[10_000, 100_000, 1_000_000],
+    imports: [10_000, 100_000],
     grants: &[64_000, 640_000],
     people: 100_000,
     visits: 300,
@@ -113,6 +119,7 @@ const QUICK: Pace = Pace {
     changes: 20,
     idle: Duration::from_secs(6),
     users: &[100, 1_000],
+    imports: [100, 1_000],
     grants: &[128, 1_280],
     people: 2_000,
     visits: 20,
@@ -146,6 +153,9 @@ pub fn bench(arguments: &Bench) -> Result<Ended> {
     }
     if wanted(Part::Users) {
         figures.extend(runtime.block_on(users::measure(&pace))?);
+    }
+    if wanted(Part::Import) {
+        figures.extend(runtime.block_on(import::measure(&pace))?);
     }
     if wanted(Part::Pages) {
         figures.extend(runtime.block_on(pages::measure(&pace))?);

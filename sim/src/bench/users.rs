@@ -16,7 +16,8 @@ const AT_ONCE: usize = 64;
 /// Both nodes must hold all users within this time.
 const SETTLES_WITHIN: Duration = Duration::from_secs(600);
 /// A precomputed password hash, because nobody signs in and hashing takes time.
-const HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
+pub(super) const HASH: &str =
+    "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
 
 /// Measures two nodes at each of these numbers of users.
 pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {

@@ -133,6 +133,13 @@ impl LiveNode {
         Ok(true)
     }
 
+    /// The `symbolon` command, as the operator runs it for this node.
+    pub fn command(&self) -> tokio::process::Command {
+        let mut command = tokio::process::Command::new(&self.program.binary);
+        command.env_clear().kill_on_drop(true).arg("--config").arg(&self.files.config);
+        command
+    }
+
     /// Polls `/readyz` until the node is ready.
     ///
     /// # Errors

@@ -1,0 +1,349 @@
+//! Imports: what is refused, what stays closed, and what a repeated import leaves alone.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::json;
+use symbolon_core::admin::import::*;
+use symbolon_core::admin::{
+    AuthenticateApiToken, CreateApiToken, DeleteClient, DeleteGroup, DeleteUser, EditGroup, OnBehalfOf, SetDenial,
+};
+use symbolon_core::ask::{Actor, Context, Known, Refusal};
+use symbolon_core::config::{MAX_IMPORT_BATCH, MAX_IMPORT_SHARED_EMAIL};
+use symbolon_core::login::{ForgotPassword, LogIn};
+use symbolon_core::state::{Client, DenialReason, TokenRole, View};
+use symbolon_core::testkit::{ADMINS, USER};
+
+use crate::common::cluster::Cluster;
+use crate::software_key::cose;
+
+const SUB: &str = "0b5c1f0e-3a52-4c1e-9d47-6f2a8e7b9c10";
+const HASH: &str = "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
+
+fn names<T: FromIterator<String>>(names: &[&str]) -> T {
+    names.iter().map(|name| (*name).to_owned()).collect()
+}
+
+/// A user with a verified address and a hash.
+fn user(name: &str, groups: &[&str]) -> UserRecord {
+    UserRecord {
+        location: format!("row of {name}"),
+        name: name.into(),
+        profile: json!({ "email": format!("{}@example.org", name.trim()), "email_verified": true }),
+        groups: names(groups),
+        password_hash: Some(HASH.to_owned().into()),
+        ..UserRecord::default()
+    }
+}
+
+fn app(id: &str, groups: Option<&[&str]>) -> AppRecord {
+    AppRecord {
+        location: format!("row of {id}"),
+        client_id: id.into(),
+        profile: json!({ "client_name": id, "redirect_uris": ["https://app.example/back"] }),
+        secret: Some("a-secret-of-at-least-20-bytes".to_owned().into()),
+        groups: groups.map(names),
+        ..AppRecord::default()
+    }
+}
+
+fn totp(algorithm: &str) -> Option<TotpRecord> {
+    let secret = "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ".to_owned().into();
+    Some(TotpRecord { secret, algorithm: algorithm.into(), digits: 6, period_s: 30 })
+}
+
+fn passkey(id: u8, rp_id: &str, second_factor: bool) -> Vec<PasskeyRecord> {
+    let key = p256::ecdsa::SigningKey::from_slice(&[7; 32]).expect("a scalar");
+    let point = key.verifying_key().to_sec1_point(false);
+    let key = cose(2, -7, Some(1), &[(-2, &point.as_bytes()[1..33]), (-3, &point.as_bytes()[33..])]);
+    let (credential_id, public_key) = (URL_SAFE_NO_PAD.encode([id; 16]), URL_SAFE_NO_PAD.encode(key));
+    vec![PasskeyRecord { credential_id, public_key, rp_id: Some(rp_id.into()), second_factor, ..Default::default() }]
+}
+
+fn import(groups: &[&str], users: Vec<UserRecord>, apps: Vec<AppRecord>) -> Import {
+    let group =
+        |name: &&str| GroupRecord { location: format!("row of {name}"), name: (*name).into(), profile: json!({}) };
+    let records = Records { scopes: Vec::new(), groups: groups.iter().map(group).collect(), users, apps };
+    Import { options: Options { source: "csv".into(), ..Options::default() }, records, is_partial: false }
+}
+
+fn with(mut import: Import, change: impl FnOnce(&mut Options)) -> Import {
+    change(&mut import.options);
+    import
+}
+
+fn map(old: &str, new: &str) -> Selection {
+    Selection { map: [(old.into(), new.into())].into(), ..Selection::default() }
+}
+
+fn cluster(nodes: usize) -> Cluster {
+    let mut cluster = Cluster::of(nodes);
+    cluster.run_ms(2_000);
+    cluster
+}
+
+fn view(cluster: &Cluster) -> &View {
+    &cluster.nodes[0].view
+}
+
+fn plan(cluster: &Cluster, import: &Import) -> Report {
+    let (state, crypto) = (view(cluster), &cluster.nodes[0].crypto);
+    import.plan(&Context { state, known: &Known::default(), now: cluster.now(0), crypto }).expect("a valid batch")
+}
+
+fn codes(report: &Report, name: &str) -> Vec<&'static str> {
+    report.notices.iter().filter(|notice| notice.name == name).map(|notice| notice.consequence.code()).collect()
+}
+
+#[test]
+fn any_error_is_located_in_the_plan_and_prevents_the_whole_write() {
+    let mut cluster = cluster(1);
+    let with_sub = |name: &str, sub: &str| UserRecord { sub: Some(sub.into()), ..user(name, &[]) };
+    let with_passkey =
+        |name: &str, id| UserRecord { passkeys: passkey(id, "issuer.example", false), ..user(name, &[]) };
+    let earlier = import(&["crew"], vec![with_sub("old", SUB), with_passkey("keyed", 1)], vec![app("wiki", None)]);
+    cluster.ask(0, with(earlier, |options| options.source = "ldif".into())).expect("valid records");
+    let users = |users| import(&[], users, Vec::new());
+    let cases = [
+        ("row of eva", users(vec![UserRecord { profile: json!({ "email": "none" }), ..user("eva", &[]) }])),
+        ("row of eva", users(vec![UserRecord { profile: json!({ "colour": "red" }), ..user("eva", &[]) }])),
+        ("row of EVA ", users(vec![user("eva", &[]), user("EVA ", &[])])),
+        ("row of eva", with(users(vec![user("ben", &[]), user("eva", &[])]), |o| o.users = map("eva", "Ben"))),
+        ("row of eva", users(vec![with_sub("ben", "7"), with_sub("eva", "7")])),
+        ("row of eva", users(vec![with_sub("eva", &SUB.to_uppercase())])),
+        ("row of eva", users(vec![with_passkey("ben", 2), with_passkey("eva", 2)])),
+        ("row of eva", users(vec![with_passkey("eva", 1)])),
+        ("row of eva", users(vec![user("eva", &["unlisted"])])),
+        ("row of Alice", users(vec![user("Alice", &[])])),
+        ("row of old", users(vec![user("old", &[])])),
+        ("row of eva", with(users(vec![user("eva", &[])]), |options| options.users = map("eva", USER))),
+        ("--map-user", with(users(Vec::new()), |options| options.users = map("absent", "other"))),
+        ("row of crew", import(&["crew"], Vec::new(), Vec::new())),
+        ("row of b", with(import(&["a", "b"], Vec::new(), Vec::new()), |options| options.groups = map("b", "a"))),
+        ("row of wiki", import(&[], Vec::new(), vec![app("wiki", None)])),
+        ("row of shop", import(&[], vec![with_sub("eva", "shop")], vec![app("shop", None)])),
+    ];
+    let before = view(&cluster).cells.root();
+    for (number, (location, mut import)) in cases.into_iter().enumerate() {
+        import.records.users.insert(0, user("valid", &[]));
+        let errors = plan(&cluster, &import).errors;
+        assert!(!errors.is_empty() && errors.iter().all(|error| error.location == location), "{number}: {errors:?}");
+        assert!(cluster.ask(0, import).is_err() && view(&cluster).cells.root() == before, "{number}");
+    }
+}
+
+#[test]
+fn mapped_group_is_joined_and_skipped_group_closes_its_app() {
+    let mut cluster = cluster(1);
+    cluster.ask(0, EditGroup { name: "staff".into(), fields: json!({}) }).expect("a new group");
+    let apps = || vec![app("wiki", Some(&["staff"])), app("shop", Some(&["sales"]))];
+    let records = || import(&["staff", "sales"], vec![user("eva", &["staff", "sales"]), user(USER, &[])], apps());
+    assert_eq!(plan(&cluster, &records()).joinable_groups, ["staff"]);
+    let options = |options: &mut Options| {
+        options.groups = Selection { skip: names(&["sales"]), ..map("staff", "staff") };
+        options.users.skip = names(&[USER]);
+    };
+    let report = cluster.ask(0, with(records(), options)).expect("no conflicts remain");
+    assert_eq!((report.groups.existing, report.groups.skipped, report.users.skipped), (1, 1, 1));
+    assert_eq!(codes(&report, "shop"), ["app_admits_nobody"]);
+    assert_eq!(view(&cluster).may_use("eva", "wiki"), Ok(()));
+    assert_eq!(view(&cluster).may_use("eva", "shop"), Err(DenialReason::InNoGroup([].into())));
+}
+
+#[test]
+fn roles_require_the_option_in_every_import() {
+    let mut cluster = cluster(1);
+    let records = |group: &str, name: &str| {
+        import(&[group], vec![user(name, &[group])], vec![app(&format!("{name}-app"), Some(&[group]))])
+    };
+    let allowed = |options: &mut Options| options.administrators = true;
+    for refused in [
+        records(ADMINS, "eva"),
+        records("Admins", "eva"),
+        with(records(ADMINS, "eva"), allowed),
+        with(records(ADMINS, "eva"), |options| options.groups = map(ADMINS, ADMINS)),
+        with(records("ops", "eva"), |options| options.groups = map("ops", ADMINS)),
+    ] {
+        assert!(plan(&cluster, &refused).joinable_groups.is_empty() && cluster.ask(0, refused).is_err());
+    }
+    cluster.ask(0, with(records(ADMINS, "eva"), |options| options.groups = map(ADMINS, "theirs"))).expect("renamed");
+    assert!(!view(&cluster).is_admin("eva") && view(&cluster).may_use(USER, "eva-app").is_err());
+
+    let mapped = with(with(records("ops", "ben"), allowed), |options| options.groups = map("ops", ADMINS));
+    assert_eq!(codes(&cluster.ask(0, mapped).expect("allowed"), "ben"), ["administrator"]);
+    let later = cluster.ask(0, records("ops", "kim")).expect("the mapping is remembered");
+    assert_eq!(codes(&later, "kim"), ["role_withheld"]);
+    assert!(view(&cluster).may_use(USER, "kim-app").is_err());
+
+    let flagged = |name: &str| import(&[], vec![UserRecord { administrator: true, ..user(name, &[]) }], Vec::new());
+    cluster.ask(0, flagged("lea")).expect("a new user");
+    cluster.ask(0, with(flagged("max"), allowed)).expect("a new user");
+    assert_eq!(["ben", "kim", "lea", "max"].map(|name| view(&cluster).is_admin(name)), [true, false, false, true]);
+
+    let (lifetime, owner) = (std::time::Duration::from_secs(3600), Some(USER.into()));
+    let (name, role, creator) = ("ci".into(), TokenRole::Admin, Actor::Operator);
+    let token = cluster.ask(0, CreateApiToken { name, role, grants: [].into(), lifetime, owner, creator });
+    let access = cluster.ask(0, AuthenticateApiToken { token: token.expect("a token").token });
+    let actor = Actor::ApiToken(access.expect("it is active").into());
+    let escalation = cluster.ask(0, OnBehalfOf(actor.clone(), with(flagged("zoe"), allowed)));
+    assert!(matches!(escalation, Err(Refusal::Forbidden(_))));
+    cluster.ask(0, OnBehalfOf(actor, flagged("zoe"))).expect("an ordinary user");
+}
+
+#[test]
+fn user_who_loses_a_factor_has_no_password_and_no_reset_link() {
+    let mut cluster = cluster(1);
+    let (here, elsewhere, base) = ("issuer.example", "other.example", |name: &str| user(name, &[]));
+    let blocked = UserRecord { needs_link: Some("temporary".into()), passkeys: passkey(1, here, false), ..base("a") };
+    // Each user, their last notice, and whether they have a password, a second factor and a reset link.
+    let cases = [
+        (blocked, Some("needs_link"), [false, false, false]),
+        (UserRecord { totp: totp("MD5"), ..base("b") }, Some("needs_link"), [false, false, false]),
+        (
+            UserRecord { passkeys: passkey(2, elsewhere, true), ..base("c") },
+            Some("needs_link"),
+            [false, false, false],
+        ),
+        (
+            UserRecord { passkeys: passkey(3, elsewhere, false), password_hash: None, ..base("d") },
+            Some("needs_link"),
+            [false, false, false],
+        ),
+        (
+            UserRecord { totp: totp("MD5"), passkeys: passkey(4, here, false), ..base("e") },
+            Some("password_lost"),
+            [false, false, false],
+        ),
+        (
+            UserRecord { passkeys: passkey(5, elsewhere, false), ..base("f") },
+            Some("passkey_lost"),
+            [true, false, true],
+        ),
+        (UserRecord { passkeys: passkey(6, here, true), ..base("g") }, None, [true, true, true]),
+        (UserRecord { totp: totp("SHA256"), ..base("h") }, None, [true, true, true]),
+        (
+            UserRecord { password_hash: Some("$unknown$".to_owned().into()), totp: totp("SHA1"), ..base("i") },
+            Some("password_lost"),
+            [false, true, true],
+        ),
+        (UserRecord { disabled: true, ..base("j") }, Some("disabled"), [true, false, false]),
+    ];
+    for (record, notice, expected) in cases {
+        let name = record.name.clone();
+        let report = cluster.ask(0, import(&[], vec![record], Vec::new())).expect("a valid record");
+        let has_link = cluster.ask(0, ForgotPassword { typed: name.clone() }).is_some();
+        let found = [view(&cluster).credential(&name).is_some(), view(&cluster).has_second_factor(&name), has_link];
+        assert_eq!((codes(&report, &name).pop(), found), (notice, expected), "{name}");
+    }
+    assert!(view(&cluster).passkeys("a").is_empty());
+}
+
+#[test]
+fn plain_password_is_written_only_as_a_hash() {
+    let mut cluster = cluster(1);
+    let records = |own_hash: Option<&str>| {
+        let (password, own_hash) = (Some("secret".to_owned().into()), own_hash.map(str::to_owned));
+        import(&[], vec![UserRecord { password, own_hash, password_hash: None, ..user("eva", &[]) }], Vec::new())
+    };
+    assert_eq!(plan(&cluster, &records(None)).unhashed, [0]);
+    assert!(cluster.ask(0, records(None)).is_err());
+    // The test kit uses a password as its own hash.
+    cluster.ask(0, records(Some("secret"))).expect("a valid record");
+    assert!(cluster.ask(0, LogIn { username: "eva".into(), password: "secret".to_owned().into() }).is_ok());
+    assert!(plan(&cluster, &records(None)).unhashed.is_empty());
+}
+
+#[test]
+fn repeated_import_on_another_node_restores_nothing_and_adds_new_records() {
+    let mut cluster = cluster(2);
+    let records = || {
+        let eva = UserRecord { sub: Some(SUB.into()), ..user("eva", &["crew"]) };
+        let ben = UserRecord { denied_apps: names(&["wiki"]), ..user("ben", &["crew"]) };
+        import(&["crew"], vec![eva, ben], vec![app("wiki", None), app("shop", None)])
+    };
+    cluster.ask(0, records()).expect("valid records");
+    assert_eq!(view(&cluster).user("eva").map(|eva| eva.sub.to_string()).as_deref(), Some(SUB));
+    assert!(matches!(view(&cluster).may_use("ben", "wiki"), Err(DenialReason::Denied { .. })));
+    cluster.ask(0, DeleteUser { name: "eva".into() }).expect("she exists");
+    cluster.ask(0, DeleteGroup { name: "crew".into() }).expect("it exists");
+    cluster.ask(0, DeleteClient { id: "shop".into() }).expect("it exists");
+    let lifted = SetDenial { user: "ben".into(), client: "wiki".into(), denied: false, by: String::new() };
+    cluster.ask(0, lifted).expect("both exist");
+    cluster.run_ms(5_000);
+    let before = cluster.nodes[1].view.cells.root();
+    let report = cluster.ask(1, records()).expect("valid records");
+    assert!(!report.has_changes && cluster.nodes[1].view.cells.root() == before);
+    assert_eq!([report.users, report.groups, report.apps].map(|counts| counts.already_imported), [2, 1, 2]);
+
+    let mut later = records();
+    later.records.users.push(user("kim", &["crew"]));
+    let report = cluster.ask(0, later).expect("valid records");
+    assert_eq!((report.users.created, codes(&report, "kim")), (1, vec!["group_deleted"]));
+    let namesake = UserRecord { profile: json!({ "email": "other@example.org" }), ..user("kim", &[]) };
+    assert!(cluster.ask(0, import(&[], vec![namesake], Vec::new())).is_err());
+}
+
+#[test]
+fn denial_is_written_before_its_app_also_for_a_user_of_an_earlier_import() {
+    let mut cluster = cluster(1);
+    cluster.ask(0, import(&[], vec![user("eva", &[])], Vec::new())).expect("a valid record");
+    let denied = |name: &str| UserRecord {
+        denied_apps: names(&["wiki"]),
+        app_subjects: [("wiki".into(), format!("former-{name}"))].into(),
+        ..user(name, &[])
+    };
+    let batch =
+        |users, apps| Import { is_partial: true, ..with(import(&[], users, apps), |o| o.apps = map("wiki", "w")) };
+    cluster.ask(0, batch(vec![denied("eva"), denied("ben"), user("kim", &[])], Vec::new())).expect("valid records");
+    cluster.ask(0, batch(Vec::new(), vec![app("wiki", None)])).expect("a valid record");
+    let view = view(&cluster);
+    assert_eq!(["eva", "ben", "kim"].map(|name| view.may_use(name, "w").is_ok()), [false, false, true]);
+    let former = view.user("eva").and_then(|eva| view.former_subjects("eva", eva.sub)).expect("she has one");
+    assert_eq!(former.by_app["w"], "former-eva");
+}
+
+#[test]
+fn concurrent_imports_of_one_source_create_the_same_user() {
+    let mut cluster = cluster(2);
+    cluster.split(0, 1, true);
+    for place in [0, 1] {
+        let eva = UserRecord { totp: totp("SHA1"), denied_apps: names(&["wiki"]), ..user("eva", &["crew"]) };
+        cluster.ask(place, import(&["crew"], vec![eva], vec![app("wiki", None)])).expect("valid records");
+    }
+    cluster.split(0, 1, false);
+    cluster.run_ms(20_000);
+    let view = view(&cluster);
+    assert!(view.is_member("eva", "crew") && view.totp_secret("eva").is_some() && view.passwords("eva").len() == 1);
+    assert!(matches!(view.may_use("eva", "wiki"), Err(DenialReason::Denied { .. })));
+}
+
+#[test]
+fn app_without_a_usable_secret_is_imported_with_a_notice() {
+    let mut cluster = cluster(1);
+    let text = |text: &str| Some(text.to_owned().into());
+    let apps = vec![
+        app("plain", None),
+        AppRecord { secret: None, secret_hash: text(HASH), ..app("hashed", None) },
+        AppRecord { secret: text("short"), ..app("short", None) },
+        AppRecord { secret: None, secret_hash: text("$unknown$"), ..app("unknown", None) },
+        AppRecord { secret: None, ..app("missing", None) },
+    ];
+    let report = cluster.ask(0, import(&[], Vec::new(), apps)).expect("valid records");
+    assert!(report.notices.iter().map(|notice| &notice.name).eq(["short", "unknown", "missing"]));
+    assert!(view(&cluster).imported_secret("hashed").is_some() && view(&cluster).get::<Client>("missing").is_some());
+}
+
+#[test]
+fn batches_and_shared_addresses_have_limits() {
+    let shared =
+        |number| UserRecord { profile: json!({ "email": "all@example.org" }), ..user(&format!("u{number}"), &[]) };
+    let users = |count: usize| import(&[], (0..count).map(shared).collect(), Vec::new());
+    let mut cluster = cluster(1);
+    assert!(cluster.ask(0, users(MAX_IMPORT_BATCH + 1)).is_err());
+    assert_eq!(plan(&cluster, &users(MAX_IMPORT_BATCH)).users.created, MAX_IMPORT_BATCH);
+    for (count, errors) in [(MAX_IMPORT_SHARED_EMAIL, 0), (MAX_IMPORT_SHARED_EMAIL + 1, 1)] {
+        let Import { options, records, .. } = users(count);
+        let mut consistency = Consistency::new(&options);
+        consistency.add(&records);
+        assert_eq!(consistency.finish(true).len(), errors);
+    }
+}

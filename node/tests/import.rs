@@ -1,0 +1,101 @@
+//! `symbolon import` and its routes: the plan, errors, interrupted and repeated imports, and the audit log.
+
+use serde_json::{Value, json};
+use symbolon_api::import::{ImportOptions, ImportedGroup, ImportedUser, Records};
+use symbolon_core::config::MAX_IMPORT_BATCH;
+use symbolon_server::http::split_import;
+
+use crate::common::solo::Solo;
+use crate::common::{World, at};
+
+/// More users than fit into one batch.
+const USERS: usize = MAX_IMPORT_BATCH + 10;
+
+fn user(number: usize) -> ImportedUser {
+    let (location, name) = (format!("row {number}"), format!("user{number}"));
+    ImportedUser { location, name, groups: ["crew".to_owned()].into(), ..ImportedUser::default() }
+}
+
+fn records(users: impl Iterator<Item = ImportedUser>) -> Records {
+    let groups = vec![ImportedGroup { name: "crew".into(), ..ImportedGroup::default() }];
+    Records { groups, users: users.collect(), ..Records::default() }
+}
+
+fn options() -> ImportOptions {
+    ImportOptions { source: "csv".into(), ..ImportOptions::default() }
+}
+
+#[test]
+fn command_changes_nothing_until_the_file_is_valid_and_confirmed() {
+    let solo = Solo::start("");
+    let file = at(solo.dir.path(), "users.csv");
+    let save = |rows: &str| std::fs::write(&file, format!("username,email,groups\n{rows}")).expect("a writable file");
+    let import = |flags: &[&str]| {
+        let output = solo.runs(&[&["--json", "import", "csv", &file], flags].concat(), "");
+        (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap_or_default())
+    };
+    let rows: String = (0..USERS).map(|number| format!("user{number},user{number}@example.org,crew\n")).collect();
+    save(&format!("{rows}Alice,ada@example.org,crew\n"));
+    let (code, report) = import(&["--yes"]);
+    assert_eq!((code, report["errors"].as_array().map(Vec::len)), (Some(1), Some(1)), "{report}");
+    assert_eq!(import(&[]).0, Some(2));
+    let (code, plan) = import(&["--plan", "--map-user", "alice=ada"]);
+    assert_eq!((code, &plan["users"]["created"], &plan["imported"]), (Some(0), &json!(USERS + 1), &json!(false)));
+    solo.refuses(&["user", "show", "user0"]);
+
+    let (code, report) = import(&["--yes", "--map-user", "alice=ada"]);
+    assert_eq!((code, &report["imported"]), (Some(0), &json!(true)), "{report}");
+    assert_eq!(solo.tells(&["user", "show", "ada"], "")["groups"], json!(["crew"]));
+    let (code, again) = import(&["--yes"]);
+    assert_eq!((code, &again["users"]["already_imported"]), (Some(0), &json!(USERS + 1)), "{again}");
+    assert_eq!(again["imported"], false);
+
+    let sparse = std::fs::File::create(&file).expect("a writable file");
+    sparse.set_len(symbolon_import::MAX_BYTES as u64 + 1).expect("a sparse file");
+    assert!(solo.refuses(&["import", "csv", &file, "--plan"]).contains("512 MiB"));
+}
+
+#[tokio::test]
+async fn interrupted_import_completes_after_a_restart_and_every_user_is_in_the_audit_log() {
+    let eva =
+        ImportedUser { name: "eva".into(), password: Some("a plain password".to_owned().into()), ..user(USERS) };
+    let batches = split_import(records((0..USERS).map(user).chain([eva])), &options()).expect("valid records");
+    let send =
+        async |world: &World, path: &str, batch: usize| world.json("POST", path, Some(json!(batches[batch]))).await;
+    let world = World::plain().await;
+    world.login("alice", "alice123").await.expect(200);
+    assert_eq!(send(&world, "/api/admin/import/plan", 1).await.expect(200).json()["errors"], json!([]));
+    send(&world, "/api/admin/import", 1).await.error(400, "invalid");
+    send(&world, "/api/admin/import", 0).await.expect(200);
+
+    let world = World::of(world.stop().await, &[("SYMBOLON_HTTP__PLAIN", "true")]).await;
+    world.login("alice", "alice123").await.expect(200);
+    for (batch, created) in [(0, 0), (1, 12), (1, 0)] {
+        let report = send(&world, "/api/admin/import", batch).await.expect(200).json();
+        assert_eq!((&report["users"]["created"], &report["changed"]), (&json!(created), &json!(created > 0)));
+    }
+    for name in ["user200", "user259"] {
+        let log = world.json("GET", &format!("/api/admin/audit?subject={name}"), None).await.expect(200).json();
+        assert!(
+            log["lines"].as_array().is_some_and(|lines| lines.len() == 1 && lines[0]["action"] == "import"),
+            "{log}"
+        );
+    }
+    world.login("eva", "a plain password").await.expect(200);
+    send(&world, "/api/admin/import/plan", 0).await.error(403, "not_an_admin");
+}
+
+#[test]
+fn batches_respect_the_limits_and_duplicates_between_them_are_found() {
+    let count = |users: Vec<ImportedUser>| split_import(records(users.into_iter()), &options()).map(|all| all.len());
+    let plain = |number| ImportedUser { password: Some("secret".to_owned().into()), ..user(number) };
+    let large = |number, bytes| ImportedUser { needs_link: Some("x".repeat(bytes)), ..user(number) };
+    assert_eq!(count((0..50).map(plain).collect()), Ok(1));
+    assert_eq!(count((0..51).map(plain).collect()), Ok(2));
+    assert_eq!(count(vec![large(0, 600 << 10), large(1, 600 << 10)]), Ok(2));
+    let duplicate = ImportedUser { name: "USER0".into(), ..user(USERS) };
+    for (users, row) in [(vec![large(0, 1 << 20)], 0), ((0..USERS).map(user).chain([duplicate]).collect(), USERS)] {
+        let errors = count(users).expect_err("an invalid import");
+        assert!(errors.iter().map(|error| &error.location).eq([&format!("row {row}")]), "{errors:?}");
+    }
+}
