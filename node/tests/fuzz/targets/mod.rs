@@ -16,6 +16,7 @@ mod requests;
 mod saml;
 mod settings;
 mod signed;
+mod tables;
 mod upstream;
 
 /// The number of collections with typed values.
@@ -68,6 +69,9 @@ pub const TARGETS: &[Target] = &[
     Target { name: "outside_token", check: signed::outside_token, seeds: signed::outside_tokens },
     Target { name: "key_set", check: signed::key_set, seeds: signed::key_sets },
     Target { name: "keys", check: keys::keys, seeds: keys::examples },
+    Target { name: "csv", check: tables::csv, seeds: tables::csv_files },
+    Target { name: "ldif", check: tables::ldif, seeds: tables::ldif_files },
+    Target { name: "htpasswd", check: tables::htpasswd, seeds: tables::htpasswd_files },
     Target { name: "configuration", check: settings::configuration, seeds: settings::configurations },
     Target { name: "users", check: settings::users, seeds: settings::users_files },
 ];

@@ -1,0 +1,158 @@
+//! Collects the users, groups and errors of the CSV, LDIF and htpasswd readers, and enforces the limits of an import.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+use symbolon_api::import::{ImportedGroup, ImportedUser, Note};
+
+use crate::{File, MAX_BYTES, MAX_ERRORS, MAX_USERS, Parsed, Source, note};
+
+/// The result of a reader while it is being built.
+#[derive(Default)]
+pub(crate) struct Collector {
+    pub(crate) source: Source,
+    errors: Vec<Note>,
+    group_names: BTreeSet<String>,
+    has_exceeded_limit: bool,
+}
+
+impl Collector {
+    /// An empty result, which is already stopped if the files are too large.
+    pub(crate) fn new(files: &[File]) -> Collector {
+        let mut collector = Collector::default();
+        let mut total = 0;
+        let too_large = files.iter().find(|file| {
+            total += file.bytes.len();
+            total > MAX_BYTES
+        });
+        if let Some(file) = too_large {
+            let limit = MAX_BYTES >> 20;
+            collector.stop(note(&file.name, format!("the files are larger than {limit} MiB: import them in parts")));
+        }
+        collector
+    }
+
+    /// Whether the reader must not continue.
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.has_exceeded_limit || self.errors.len() >= MAX_ERRORS
+    }
+
+    pub(crate) fn error(&mut self, error: Note) {
+        if !self.is_stopped() {
+            self.errors.push(error);
+        }
+    }
+
+    /// Records that a limit was exceeded.
+    pub(crate) fn stop(&mut self, error: Note) {
+        self.error(error);
+        self.has_exceeded_limit = true;
+    }
+
+    pub(crate) fn note(&mut self, location: &str, message: impl Into<String>) {
+        self.source.notes.push(note(location, message));
+    }
+
+    /// Adds a user, and those of their groups that are new.
+    pub(crate) fn user(&mut self, user: ImportedUser) {
+        if self.source.records.users.len() == MAX_USERS {
+            let message = format!("the files contain more than {MAX_USERS} users: import them in parts");
+            return self.stop(note(user.location, message));
+        }
+        for name in &user.groups {
+            self.group(&user.location, name, None);
+        }
+        self.source.records.users.push(user);
+    }
+
+    /// Adds a group, unless one with this name was added before.
+    pub(crate) fn group(&mut self, location: &str, name: &str, description: Option<&str>) {
+        if self.group_names.contains(name) {
+            return;
+        }
+        if self.group_names.len() == MAX_USERS {
+            let message = format!("the files contain more than {MAX_USERS} groups: import them in parts");
+            return self.stop(note(location, message));
+        }
+        self.group_names.insert(name.to_owned());
+        let profile = description.map(|text| ("description".to_owned(), text.into())).into_iter().collect();
+        self.source.records.groups.push(ImportedGroup { location: location.into(), name: name.into(), profile });
+    }
+
+    /// The result. Files without any user are an error.
+    pub(crate) fn finish(mut self, files: &[File]) -> Parsed {
+        if self.errors.is_empty() && self.source.records.users.is_empty() {
+            let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
+            self.errors.push(note(names.join(", "), "no users were found: check that this is the right file"));
+        }
+        if self.errors.is_empty() { Ok(self.source) } else { Err(self.errors) }
+    }
+}
+
+/// Derives the display name from the given and the family name, if the profile has none.
+pub(crate) fn complete_name(profile: &mut Map<String, Value>) {
+    let parts: Vec<&str> =
+        ["given_name", "family_name"].iter().filter_map(|key| profile.get(*key)?.as_str()).collect();
+    if !parts.is_empty() && !profile.contains_key("name") {
+        profile.insert("name".to_owned(), parts.join(" ").into());
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod testing {
+    use super::*;
+
+    pub(crate) fn file(name: &str, bytes: impl AsRef<[u8]>) -> File {
+        File { name: name.to_owned(), bytes: bytes.as_ref().to_vec().into() }
+    }
+
+    /// The users as JSON, without their locations and without fields that have their default value.
+    pub(crate) fn users(parsed: Parsed) -> Value {
+        let default = serde_json::to_value(ImportedUser::default()).unwrap();
+        let compact = |user: &ImportedUser| {
+            let Value::Object(mut fields) = serde_json::to_value(user).unwrap() else { unreachable!() };
+            fields.retain(|key, value| key != "location" && default[key] != *value);
+            Value::Object(fields)
+        };
+        parsed.unwrap_or_else(|errors| panic!("{errors:?}")).records.users.iter().map(compact).collect()
+    }
+
+    /// Asserts that there is exactly one error, that it names `cause`, and that it does not reveal `s3cret`.
+    #[track_caller]
+    pub(crate) fn assert_error(parsed: Parsed, location: &str, cause: &str) {
+        let errors = parsed.err().unwrap_or_else(|| panic!("accepted, but expected: {cause}"));
+        let [error] = errors.as_slice() else { panic!("{errors:?}") };
+        assert!(error.location == location && error.message.contains(cause), "{error:?}, not {location}: {cause}");
+        assert!(!error.message.contains("s3cret"), "{error:?}");
+    }
+
+    /// The text with each encoding and line ending that editors and shells use.
+    pub(crate) fn encodings(text: &str) -> Vec<Vec<u8>> {
+        let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        vec![
+            text.into(),
+            text.trim_end().into(),
+            text.replace('\n', "\r").into(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            marked.into(),
+        ]
+    }
+
+    #[test]
+    fn limits_stop_the_reader() {
+        let mut collector = Collector::default();
+        (0..=MAX_USERS).for_each(|_| collector.user(ImportedUser::default()));
+        assert_error(collector.finish(&[]), "", "250000 users");
+
+        let large = [File { name: "large".into(), bytes: vec![0; MAX_BYTES + 1].into() }];
+        for read in [crate::csv::read, crate::ldif::read, crate::htpasswd::read] {
+            assert_error(read(&large), "large", "512 MiB");
+        }
+        // Zeroizing would touch every page.
+        std::mem::forget(large);
+
+        let rows = format!("username,status\n{}", "ada,unknown\n".repeat(2 * MAX_ERRORS));
+        assert_eq!(crate::csv::read(&[file("f", rows)]).err().unwrap().len(), MAX_ERRORS);
+    }
+}

@@ -1,0 +1,156 @@
+//! Reads users from CSV files, as spreadsheets, Google Workspace and Microsoft Entra ID save them.
+
+mod columns;
+mod row;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use symbolon_api::import::Note;
+
+pub use self::columns::{Column, Field};
+use self::table::{Row, Table};
+use crate::collect::Collector;
+use crate::{File, Parsed, note, sniff, text};
+
+const DELIMITERS: [u8; 4] = *b",;\t|";
+/// The header row must be within this many rows and bytes of the start of the file.
+const MAX_TITLE_ROWS: usize = 50;
+const MAX_HEAD_BYTES: usize = 64 << 10;
+
+/// Reads the users of all files. Each file has its own header row.
+pub fn read(files: &[File]) -> Parsed {
+    read_with_columns(files).0
+}
+
+/// Like [`read`], and also returns how the columns of all files were understood, even if rows have errors.
+pub fn read_with_columns(files: &[File]) -> (Parsed, Vec<Column>) {
+    let (mut collector, mut columns) = (Collector::new(files), Vec::new());
+    for file in files {
+        if collector.is_stopped() {
+            break;
+        }
+        match read_file(file, &mut collector) {
+            Ok(found) => columns.extend(found),
+            Err(error) => collector.error(error),
+        }
+    }
+    (collector.finish(files), columns)
+}
+
+/// The row number in a location that this reader returned.
+pub fn row_of(location: &str) -> Option<usize> {
+    location.rsplit_once(", row ")?.1.parse().ok()
+}
+
+fn location(file: &File, row: usize) -> String {
+    format!("{}, row {row}", file.name)
+}
+
+fn read_file(file: &File, collector: &mut Collector) -> Result<Vec<Column>, Note> {
+    if let Some(message) = sniff::binary_format(&file.bytes) {
+        return Err(note(&file.name, message));
+    }
+    let text = text::decode(file).map_err(|error| encoding_error(file).unwrap_or(error))?;
+    let (text, declared) = without_sep_line(&text);
+    let (delimiter, header) = find_header(text, declared).ok_or_else(|| missing_header(file, text, declared))?;
+    let columns = columns::parse(&header).map_err(|message| note(location(file, header.number), message))?;
+    columns::notes(&columns).into_iter().for_each(|message| collector.note(&file.name, message));
+
+    let table = Table::new(text, delimiter);
+    let mut has_hashes_as_passwords = false;
+    for row in table.rows().filter(|row| row.number > header.number && !row.is_empty()) {
+        let location = location(file, row.number);
+        if row.cells().eq(header.cells()) {
+            // Concatenated files repeat the header.
+        } else if row.number == header.number + 1 && row::is_template_example(&row) {
+            collector.note(&location, "this is the example row of the template, and is not imported");
+        } else {
+            match row::user(&row, &columns, &location) {
+                Ok(parsed) => {
+                    has_hashes_as_passwords |= parsed.has_hash_as_password;
+                    collector.user(parsed.user);
+                }
+                Err(message) => collector.error(note(location, message)),
+            }
+        }
+        if collector.is_stopped() {
+            break;
+        }
+    }
+    if has_hashes_as_passwords {
+        collector.note(&file.name, "the password column contains password hashes, which are imported as hashes");
+    }
+    if let Some(row) = table.malformed_row {
+        collector.error(quote_error(file, row));
+    }
+    Ok(columns)
+}
+
+/// Removes Excel's `sep=;` line, which spreadsheets do not show as a row, and returns its delimiter.
+fn without_sep_line(text: &str) -> (&str, Option<u8>) {
+    let first = sniff::lines(text).next().unwrap_or_default();
+    match first.trim_start_matches('"').as_bytes() {
+        [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', delimiter, ..] if DELIMITERS.contains(delimiter) => {
+            let rest = &text[first.len()..];
+            (rest.strip_prefix("\r\n").or(rest.get(1..)).unwrap_or_default(), Some(*delimiter))
+        }
+        _ => (text, None),
+    }
+}
+
+fn head(text: &str) -> &str {
+    &text[..text.floor_char_boundary(MAX_HEAD_BYTES)]
+}
+
+/// The delimiter and the header row. A title may happen to be a column name, so a row with several names is preferred.
+fn find_header(text: &str, declared: Option<u8>) -> Option<(u8, Row)> {
+    let candidates = DELIMITERS.into_iter().rev().filter(|delimiter| declared.is_none_or(|only| only == *delimiter));
+    let headers = candidates.filter_map(|delimiter| {
+        let table = Table::new(head(text), delimiter);
+        let scored = table.rows().take(MAX_TITLE_ROWS + 1).map(|row| (columns::score(&row), row));
+        let (score, row) =
+            scored.filter(|(score, _)| *score > 0).min_by_key(|(score, row)| (*score == 1, row.number))?;
+        Some((score, delimiter, row))
+    });
+    let best = headers.max_by_key(|(score, _, row)| (*score, row.cells().count()));
+    best.map(|(_, delimiter, row)| (delimiter, row))
+}
+
+fn missing_header(file: &File, text: &str, declared: Option<u8>) -> Note {
+    if text.trim().is_empty() {
+        return note(&file.name, "the file is empty: check that the export completed");
+    }
+    if let Some(message) = sniff::other_format(text, "CSV") {
+        return note(&file.name, message);
+    }
+    let table = Table::new(head(text), declared.unwrap_or_else(|| commonest_delimiter(text)));
+    match table.malformed_row.filter(|row| *row == 1) {
+        Some(row) => quote_error(file, row),
+        // The first row is not quoted in the message: it may be a user with a password.
+        None => note(&file.name, "no header row was found: add a first row with a column named username or email"),
+    }
+}
+
+fn commonest_delimiter(text: &str) -> u8 {
+    let count = |delimiter: &u8| head(text).bytes().filter(|byte| byte == delimiter).count();
+    DELIMITERS.into_iter().max_by_key(count).unwrap_or(b',')
+}
+
+fn quote_error(file: &File, row: usize) -> Note {
+    let message = "a quoted cell is not closed correctly: end it with a quotation mark, and double those inside it";
+    note(location(file, row), message)
+}
+
+/// The error for a file in a legacy encoding. Windows-1252, Windows-1250 and Mac Roman cannot be distinguished
+/// reliably, and a wrong guess would corrupt names and passwords.
+fn encoding_error(file: &File) -> Option<Note> {
+    let valid = file.bytes.utf8_chunks().next()?.valid();
+    if valid.is_empty() && matches!(file.bytes.first(), Some(0xfe | 0xff)) || valid.contains('\0') {
+        return None;
+    }
+    let (text, declared) = without_sep_line(valid.trim_start_matches('\u{feff}'));
+    let row = Table::new(text, declared.unwrap_or_else(|| commonest_delimiter(text))).last_row;
+    let message = "the text is not UTF-8, but probably Windows-1252: save the file as CSV UTF-8";
+    Some(note(location(file, row), message))
+}

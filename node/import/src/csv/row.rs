@@ -1,0 +1,194 @@
+//! Converts a row to a user. Errors name the column but never its value, which could be a misplaced password.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use data_encoding::HEXLOWER_PERMISSIVE;
+use serde_json::{Map, Value};
+use symbolon_api::import::ImportedUser;
+use zeroize::Zeroizing;
+
+use super::columns::{Column, EMAIL, Field, PHONE, key};
+use super::table::{Row, trim};
+use crate::collect::complete_name;
+use crate::sniff;
+
+const YES: &str = "true t yes y 1 x on wahr ja j vrai oui";
+const NO: &str = "false f no n 0 off falsch nein faux non";
+const ENABLED: &str = "active enabled activated aktiv aktiviert actif";
+const DISABLED: &str = "disabled inactive suspended archived blocked locked lockedout deactivated deleted expired \
+                        deprovisioned deaktiviert inaktiv gesperrt archiviert desactive inactif suspendu archive bloque";
+/// What databases and people write instead of leaving a cell empty.
+const NO_VALUE: [&str; 5] = ["NULL", "\\N", "N/A", "n/a", "-"];
+const FORMULA_ERRORS: [&str; 8] = ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#ERROR!", "#NV", "#BEZUG!", "#WERT!"];
+
+/// A user, while the cells of their row are being read.
+#[derive(Default)]
+pub(super) struct ParsedRow {
+    pub(super) user: ImportedUser,
+    /// Whether the password column contained a hash.
+    pub(super) has_hash_as_password: bool,
+    claims: Map<String, Value>,
+    hash_function: Option<String>,
+}
+
+/// Whether this is the example that Entra ID's template has below its header. Its password is public.
+pub(super) fn is_template_example(row: &Row) -> bool {
+    let label = row.cells().next().and_then(|cell| cell.split_once(':'));
+    label.is_some_and(|(label, _)| is_one_of(&key(label), "example beispiel exemple"))
+        || row.cells().any(|cell| cell == "myPassword1234")
+}
+
+pub(super) fn user(row: &Row, columns: &[Column], location: &str) -> Result<ParsedRow, String> {
+    check_shape(row, columns)?;
+    let mut parsed = ParsedRow::default();
+    for (cell, Column { header, field }) in row.cells().zip(columns) {
+        if let Some(field) = field {
+            parsed.read_cell(field, header, cell)?;
+        }
+    }
+    parsed.settle_password()?;
+    let user = &mut parsed.user;
+    if user.name.is_empty() {
+        let email = user.profile.get("email").and_then(Value::as_str);
+        user.name = email.ok_or("this row has no username and no email address: add one, or delete the row")?.into();
+    }
+    complete_name(&mut user.profile);
+    if !parsed.claims.is_empty() {
+        user.profile.insert("claims".to_owned(), std::mem::take(&mut parsed.claims).into());
+    }
+    user.location = location.to_owned();
+    Ok(parsed)
+}
+
+/// Rejects rows whose cells may be in the wrong columns, and totals or comments below the table.
+fn check_shape(row: &Row, columns: &[Column]) -> Result<(), String> {
+    let (count, expected) = (row.cells().count(), columns.len());
+    if row.cells().skip(expected).any(|cell| !trim(cell).is_empty()) {
+        return Err("this row has more cells than the header: put quotation marks around cells that contain the \
+                    delimiter, or name the extra column"
+            .to_owned());
+    }
+    let mut filled = row.cells().map(trim).filter(|cell| !cell.is_empty());
+    let (first, is_alone) = (filled.next().unwrap_or_default(), filled.next().is_none());
+    let is_remark = first.starts_with('#') || first.contains([':', ' ']) && expected > 1;
+    if is_alone && is_remark && !FORMULA_ERRORS.contains(&first) || is_one_of(&key(first), "total summe gesamt") {
+        return Err("this row looks like a comment or a total, not a user: delete the row".to_owned());
+    }
+    let is_status = |column: &Column| matches!(column.field, Some(Field::Disabled | Field::Status));
+    if count < expected && (count == 1 || columns[count..].iter().any(is_status)) {
+        return Err(format!("this row has only {count} of {expected} cells: add the missing ones"));
+    }
+    Ok(())
+}
+
+impl ParsedRow {
+    fn read_cell(&mut self, field: &Field, column: &str, cell: &str) -> Result<(), String> {
+        let value = Some(trim(cell)).filter(|value| !NO_VALUE.contains(value)).unwrap_or_default();
+        if value.is_empty() && *field != Field::Status {
+            return Ok(());
+        }
+        check_value(field, column, value)?;
+        let user = &mut self.user;
+        let flag = || flag(value).ok_or_else(|| format!("the column \"{column}\" must be yes or no"));
+        let status =
+            || format!("the status in the column \"{column}\" is missing or unknown: use active or disabled");
+        match field {
+            Field::Username => user.name = value.to_owned(),
+            Field::UsernameAndEmail => {
+                user.name = value.to_owned();
+                self.read_cell(&EMAIL, column, cell)?;
+            }
+            Field::Profile(claim) => {
+                let value = if *field == PHONE { without_text_marker(value) } else { value };
+                user.profile.entry(*claim).or_insert_with(|| value.into());
+            }
+            Field::EmailVerified => drop(user.profile.insert("email_verified".to_owned(), flag()?.into())),
+            Field::Groups => user.groups.extend(list(value)),
+            Field::Disabled => user.disabled |= is_one_of(&key(value), DISABLED) || flag()?,
+            Field::Status | Field::NewStatus => user.disabled |= !is_enabled(value).ok_or_else(status)?,
+            Field::Administrator => user.administrator = flag()?,
+            Field::SecondFactor if is_enabled(value).map_or_else(flag, Ok)? => {
+                user.needs_link = Some("a second factor cannot be imported from a CSV file".to_owned());
+            }
+            Field::SecondFactor => {}
+            // Google Workspace exports `****` in place of every password.
+            Field::Password | Field::PasswordHash if value.chars().all(|char| matches!(char, '*' | '•')) => {}
+            Field::Password => user.password = Some(Zeroizing::new(cell.to_owned())),
+            Field::PasswordHash => user.password_hash = Some(Zeroizing::new(value.to_owned())),
+            Field::HashFunction => self.hash_function = Some(key(value)),
+            Field::Sub => user.sub = Some(without_text_marker(value).to_owned()),
+            Field::Claim(name) => drop(self.claims.insert(name.clone(), value.into())),
+            Field::ListClaim(name) => drop(self.claims.insert(name.clone(), list(value).into())),
+        }
+        Ok(())
+    }
+
+    /// Moves a hash out of the password column. Otherwise, the hash itself would be a valid password.
+    fn settle_password(&mut self) -> Result<(), String> {
+        let user = &mut self.user;
+        if user.password.is_some() && user.password_hash.is_some() {
+            return Err("this row has both a password and a password hash: remove one of them".to_owned());
+        }
+        let function = self.hash_function.as_deref();
+        let Some(hash) = user.password.take_if(|value| function.is_some() || sniff::is_hash(trim(value))) else {
+            return Ok(());
+        };
+        let digest = HEXLOWER_PERMISSIVE.decode(trim(&hash).as_bytes()).map(|digest| STANDARD.encode(digest));
+        user.password_hash = Some(Zeroizing::new(match (function, digest) {
+            (Some("sha1"), Ok(digest)) => format!("{{SHA}}{digest}"),
+            (Some("md5"), Ok(digest)) => format!("{{MD5}}{digest}"),
+            _ => trim(&hash).to_owned(),
+        }));
+        self.has_hash_as_password = true;
+        Ok(())
+    }
+}
+
+/// Rejects values that a spreadsheet or a stray quotation mark has damaged.
+fn check_value(field: &Field, column: &str, value: &str) -> Result<(), String> {
+    if value.contains(['\n', '\r']) && !matches!(field, Field::Groups | Field::ListClaim(_)) {
+        return Err(format!(
+            "the column \"{column}\" contains a line break: remove it, or check the quotation marks"
+        ));
+    }
+    if FORMULA_ERRORS.contains(&value) {
+        return Err(format!("the column \"{column}\" contains a formula error: correct the cell in the spreadsheet"));
+    }
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| b"0123456789.,".contains(&byte));
+    if value.split_once("E+").is_some_and(|(digits, exponent)| is_number(digits) && is_number(exponent)) {
+        return Err(format!(
+            "the column \"{column}\" contains a rounded number: format it as text, and enter it again"
+        ));
+    }
+    Ok(())
+}
+
+fn is_one_of(word: &str, words: &str) -> bool {
+    words.split_ascii_whitespace().any(|other| other == word)
+}
+
+fn flag(value: &str) -> Option<bool> {
+    let word = value.to_lowercase();
+    let word = word.strip_suffix(".0").unwrap_or(&word);
+    [(YES, true), (NO, false)].into_iter().find(|(words, _)| is_one_of(word, words)).map(|(_, flag)| flag)
+}
+
+fn is_enabled(value: &str) -> Option<bool> {
+    // Unlike `key`, this keeps punctuation: "active?" is not a status.
+    let word = value.to_lowercase().replace('é', "e").replace([' ', '_'], "");
+    let named = [(ENABLED, true), (DISABLED, false)].into_iter().find(|(words, _)| is_one_of(&word, words));
+    named.map(|(_, is_enabled)| is_enabled).or_else(|| flag(value))
+}
+
+/// The items of a cell. A JSON array allows items that contain a separator.
+fn list(value: &str) -> Vec<String> {
+    let split = |_| value.split([',', ';', '|', '\n', '\r']).map(str::to_owned).collect();
+    let items: Vec<String> = serde_json::from_str(value).unwrap_or_else(split);
+    items.iter().map(|item| trim(item)).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+/// Removes `'…` and `="…"`, which stop a spreadsheet from reading digits as a number.
+fn without_text_marker(value: &str) -> &str {
+    let formula = value.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
+    formula.or(value.strip_prefix('\'')).unwrap_or(value)
+}

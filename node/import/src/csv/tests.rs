@@ -1,0 +1,158 @@
+//! Tests of the CSV reader, with files as different programs save them.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::collect::testing::{assert_error, encodings, file, users};
+
+const CLEAN: &str = "username,email,given_name,family_name,groups,disabled\n\
+                     ada,ada@example.org,Ada,Lovelace,\"staff,ops\",no\n\
+                     zoe,zoe@example.org,Zoë,Müller,,yes\n";
+
+fn parse(bytes: impl AsRef<[u8]>) -> Parsed {
+    read(&[file("f", bytes)])
+}
+
+fn first(text: &str) -> Value {
+    users(parse(text))[0].clone()
+}
+
+#[test]
+fn every_way_of_saving_gives_the_same_users() {
+    let expected = json!([
+        { "name": "ada", "groups": ["ops", "staff"], "profile":
+            { "email": "ada@example.org", "name": "Ada Lovelace", "given_name": "Ada", "family_name": "Lovelace" } },
+        { "name": "zoe", "disabled": true, "profile":
+            { "email": "zoe@example.org", "name": "Zoë Müller", "given_name": "Zoë", "family_name": "Müller" } },
+    ]);
+    let (header, rows) = CLEAN.split_once('\n').unwrap();
+    let mut texts = vec![
+        CLEAN.replace(',', ";"),
+        CLEAN.replace(',', "\t").replace("staff\tops", "staff\nops"),
+        CLEAN.replace(',', " ,\u{a0} "),
+        format!("sep=;\n{}", CLEAN.replace(',', ";")),
+        format!("User\nExported 2026-01-02, 10:00; internal\n\n,,,\n{CLEAN}"),
+        CLEAN.replace('\n', ",,\n\n,,,,,,,\n"),
+        CLEAN.replace(",no", ",FALSE").replace(",yes", ",1"),
+        CLEAN.replace("\"staff,ops\"", r#""[""staff"", ""ops""]""#),
+        CLEAN.replace("\nzoe", &format!("\n\u{feff}{header}\nzoe")),
+        format!("User Name,E-Mail Address [Required],FIRST NAME*,Last name (optional),Group(s),Suspended?\n{rows}"),
+        format!("Benutzername,E-Mail-Adresse,Vorname,Name,Gruppen,Gesperrt\n{rows}").replace(",yes", ",WAHR"),
+        format!("Nom d’utilisateur,Courriel,Prénom,Nom,Groupes,Désactivé\n{rows}").replace(",no\n", ",non\n"),
+    ]
+    .into_iter()
+    .map(String::into_bytes)
+    .collect::<Vec<_>>();
+    texts.extend(encodings(CLEAN));
+    for text in texts {
+        assert_eq!(users(parse(&text)), expected, "{}", String::from_utf8_lossy(&text));
+    }
+}
+
+#[test]
+fn google_workspace_download_has_no_passwords_and_keeps_suspensions() {
+    let text = "First Name [Required],Last Name [Required],Email Address [Required],Password [Required],\
+                Password Hash Function [UPLOAD ONLY],Org Unit Path [Required],Status [READ ONLY],Recovery Email,\
+                Work Phone,Mobile Phone,Home Address,2sv Enrolled [READ ONLY],New Status [UPLOAD ONLY]\n\
+                Ada,Lovelace,ada@example.org,****,,/,Active,a@example.net,,'+1 555 0100,\"1 Main St\nTown\",False,\n\
+                Bob,Ross,bob@example.org,****,,/,Suspended,,,,,True,\n\
+                Cy,Young,cy@example.org,00ff,SHA-1,/,Active,,,,,False,Archived\n";
+    let notes = parse(text).ok().unwrap().notes;
+    assert!(notes[0].message.ends_with("Org Unit Path [Required], Recovery Email, Home Address"), "{notes:?}");
+    let users = users(parse(text));
+    let profile = json!({ "email": "ada@example.org", "name": "Ada Lovelace", "given_name": "Ada",
+        "family_name": "Lovelace", "phone_number": "+1 555 0100" });
+    assert_eq!(users[0], json!({ "name": "ada@example.org", "profile": profile }));
+    assert!(users[1]["disabled"] == true && users[1]["needs_link"].is_string());
+    assert!(users[2]["disabled"] == true && users[2]["password"].is_null());
+    assert_eq!(users[2]["password_hash"], "{SHA}AP8=");
+}
+
+#[test]
+fn entra_download_and_template_have_opposite_status_columns() {
+    let download = "\u{feff}userPrincipalName,displayName,mail,id,accountEnabled,state\n\
+                    ada@example.org,Ada,a@example.org,7d1e,False,Texas\n";
+    let profile = json!({ "name": "Ada", "email": "a@example.org" });
+    assert_eq!(
+        first(download),
+        json!({ "name": "ada@example.org", "sub": "7d1e", "disabled": true, "profile": profile })
+    );
+
+    for block in ["Block sign in (Yes/No)", "Anmeldung blockieren (Ja/Nein)"] {
+        let template = format!(
+            "version:v1.0,,,\nName [displayName] Required,User name [userPrincipalName] Required,\
+             Initial password [passwordProfile] Required,{block} [accountEnabled] Required\n\
+             Example: Chris Green, chris@example.com, public, No\nAda,ada@example.org,s3cret,No\nBob,b@example.org,,Yes\n"
+        );
+        let users = users(parse(template));
+        let profile = json!({ "name": "Ada", "email": "ada@example.org" });
+        assert_eq!(users[0], json!({ "name": "ada@example.org", "password": "s3cret", "profile": profile }));
+        assert_eq!((&users[1]["disabled"], &users[2]), (&json!(true), &Value::Null));
+    }
+}
+
+#[test]
+fn cells_are_converted_to_fields() {
+    for (text, expected) in [
+        ("username\nada", json!({})),
+        ("id,username,email\n1,ada", json!({})),
+        (",user,username\n0,Ada L,ada", json!({})),
+        ("username,password\nada,NULL", json!({})),
+        ("username,password\nada, pa\"ss ", json!({ "password": "pa\"ss" })),
+        ("username,password\nada,\" pa\"\"ss \"", json!({ "password": " pa\"ss " })),
+        ("username,password\nada,$2y$04$abc", json!({ "password_hash": "$2y$04$abc" })),
+        ("username,password hash,sub\nada,{SSHA}x,=\"007\"", json!({ "password_hash": "{SSHA}x", "sub": "007" })),
+        ("username,group,group,admin\nada,a|b,c,x", json!({ "groups": ["a", "b", "c"], "administrator": true })),
+        ("username,enabled,locked\nada,TRUE,yes", json!({ "disabled": true })),
+        ("username,email_verified\nada,yes", json!({ "profile": { "email_verified": true } })),
+        (
+            "username,claims.costCenter,claim:sites[]\nada,a;b,a;b",
+            json!({ "profile": { "claims": { "costCenter": "a;b", "sites": ["a", "b"] } } }),
+        ),
+    ] {
+        let mut expected = expected;
+        expected["name"] = json!("ada");
+        assert_eq!(first(text), expected, "{text}");
+    }
+}
+
+#[test]
+fn errors_name_the_spreadsheet_row_and_the_cause() {
+    let cases: &[(&[u8], &str, &str)] = &[
+        (b"Title\r\n\r\nusername,note,status\r\nada,\"a\r\nb\",active\r\n\r\nbob,,s3cret\r\n", "f, row 6", "status"),
+        (b"sep=;\nusername;enabled\nada;\n", "f, row 2", "status"),
+        (b"username,status\nada,-1\n", "f, row 2", "status"),
+        (b"username,locked\nada,active\n", "f, row 2", "yes or no"),
+        (b"username,name\rada,\"A\rB\"\r", "f, row 2", "line break"),
+        (b"username,note\rada,\"a\rb\"\rzoe,Zo\xeb\r", "f, row 3", "Windows-1252"),
+        (b"username,name\nada,\"Ada\nbob,Bob\n", "f, row 2", "not closed"),
+        (b"username,name\nada,\"Ada\nbob,\"Bob\"\n", "f, row 2", "not closed"),
+        (b"\"username,name\nada,Ada\n", "f, row 1", "not closed"),
+        (b"username,name,,\nada,Lovelace, Ada,\n", "f, row 2", "more cells"),
+        (b"username,name,disabled\nada,Ada\n", "f, row 2", "2 of 3"),
+        (b"username,name\nada,Ada\n1 user,\n", "f, row 3", "total"),
+        (b"username,name\n,Ada\n", "f, row 2", "no username"),
+        (b"username,name\n#REF!,Ada\n", "f, row 2", "formula"),
+        (b"username;phone\nada;4,91E+11\n", "f, row 2", "rounded"),
+        (b"username,password,hash\nada,s3cret,s3cret\n", "f, row 2", "both"),
+        (b"email,E-Mail\na@example.org,b@example.org\n", "f, row 1", "duplicates"),
+        (b"ada,s3cret\n", "f", "no header"),
+        (b"username,email\n", "f", "no users"),
+        (b"", "f", "empty"),
+        (b"PK\x03\x04\x14\x00", "f", "spreadsheet"),
+        (b"dn: uid=ada,dc=example\nuid: ada\n", "f", "LDIF"),
+        (b"{\"users\": []}", "f", "JSON"),
+    ];
+    for (bytes, location, cause) in cases {
+        assert_error(parse(bytes), location, cause);
+    }
+}
+
+#[test]
+fn several_files_share_their_groups() {
+    let source = read(&[file("a", CLEAN), file("b", "email;groups\n\ncy@example.org;ops")]).ok().unwrap();
+    let groups: Vec<&str> = source.records.groups.iter().map(|group| group.name.as_str()).collect();
+    assert_eq!(groups, ["ops", "staff"]);
+    assert_eq!(source.records.users[2].location, "b, row 3");
+    assert_eq!(row_of(&source.records.users[2].location), Some(3));
+}

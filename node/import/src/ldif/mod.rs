@@ -1,0 +1,124 @@
+//! Reads users and groups from LDIF (RFC 2849), as OpenLDAP, Active Directory, FreeIPA and lldap export it.
+
+mod dn;
+mod entry;
+mod groups;
+#[cfg(test)]
+mod tests;
+mod user;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use symbolon_api::import::Note;
+
+use self::dn::Dn;
+use self::entry::{Entries, Entry};
+use self::groups::Groups;
+use crate::collect::Collector;
+use crate::{File, Parsed, note, sniff, text};
+
+/// Reads the entries of all files, in any order. Accounts that have expired by now are disabled.
+pub fn read(files: &[File]) -> Parsed {
+    let now = std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
+    read_at(files, i64::try_from(now).unwrap_or(Timestamp::MAX.as_second()))
+}
+
+/// Like [`read`], at a given time in seconds since 1970.
+pub fn read_at(files: &[File], now_s: i64) -> Parsed {
+    let mut directory = Directory { collector: Collector::new(files), now_s, ..Directory::default() };
+    for file in files {
+        if directory.collector.is_stopped() {
+            break;
+        }
+        if let Err(error) = directory.read_file(file) {
+            directory.collector.error(error);
+        }
+    }
+    let Directory { mut collector, groups, users, token_owners, .. } = directory;
+    if !collector.is_stopped() {
+        for position in token_owners.iter().filter_map(|owner| users.get(owner)) {
+            collector.source.records.users[*position].needs_link = Some(user::SECOND_FACTOR.to_owned());
+        }
+        groups.assign(&users, &mut collector);
+    }
+    collector.finish(files)
+}
+
+/// The entries that were read so far.
+#[derive(Default)]
+struct Directory {
+    collector: Collector,
+    now_s: i64,
+    groups: Groups,
+    /// The position of each user in the result, by normalized DN.
+    users: BTreeMap<String, usize>,
+    /// The normalized DNs of the users who own a FreeIPA OTP token.
+    token_owners: BTreeSet<String>,
+}
+
+impl Directory {
+    fn read_file(&mut self, file: &File) -> Result<(), Note> {
+        if let Some(message) = sniff::binary_format(&file.bytes) {
+            return Err(note(&file.name, message));
+        }
+        let text = text::decode(file)?;
+        if let Some(message) = sniff::other_format(&text, "LDIF") {
+            return Err(note(&file.name, message));
+        }
+        let before = self.collector.source.records.users.len();
+        for entry in Entries::new(&file.name, sniff::lines(&text)) {
+            if let Err(error) = entry.and_then(|entry| self.add(&entry)) {
+                self.collector.error(error);
+            }
+            if self.collector.is_stopped() {
+                return Ok(());
+            }
+        }
+        let without_id =
+            self.collector.source.records.users[before..].iter().filter(|user| user.sub.is_none()).count();
+        if without_id > 0 {
+            let message = format!(
+                "users without entryUUID, objectGUID or ipaUniqueID get a new sub: {without_id}. If the export omitted \
+                 operational attributes, it also omitted account locks: run ldapsearch with '*' '+'"
+            );
+            self.collector.note(&file.name, message);
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, entry: &Entry) -> Result<(), Note> {
+        let error = |message: String| note(&entry.location, message);
+        let dn =
+            Dn::parse(&entry.dn).ok_or_else(|| error("the DN is not valid (RFC 4514): correct it".to_owned()))?;
+        self.token_owners.extend(entry.texts("ipatokenowner").filter_map(Dn::parse).map(|owner| owner.key));
+        if dn.is_freeipa_internal() {
+            return Ok(());
+        }
+        // Some directories add posixGroup to a user's own entry.
+        if user::is_user(entry) {
+            self.add_user(entry, &dn).map_err(error)
+        } else if groups::is_group(entry) {
+            self.groups.add(entry, dn, &mut self.collector).map_err(error)
+        } else {
+            if entry.has("userpassword") {
+                self.collector
+                    .note(&entry.location, "this entry has a password but is not a user, and is not imported");
+            }
+            Ok(())
+        }
+    }
+
+    fn add_user(&mut self, entry: &Entry, dn: &Dn) -> Result<(), String> {
+        let Some(user) = user::convert(entry, dn, self.now_s, &mut self.collector)? else { return Ok(()) };
+        let position = self.collector.source.records.users.len();
+        if let Some(first) = self.users.get(&dn.key) {
+            let first = &self.collector.source.records.users[*first].location;
+            return Err(format!("this entry has the same DN as the one at {first}: remove one of them"));
+        }
+        self.users.insert(dn.key.clone(), position);
+        self.groups.add_user(entry, &user.name);
+        self.collector.user(user);
+        Ok(())
+    }
+}

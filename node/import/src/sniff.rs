@@ -1,0 +1,61 @@
+//! Recognizes file formats and password hashes by their first bytes, and splits text into lines.
+
+/// The identifiers of hashes in the modular crypt format, such as `$2y$…`.
+const CRYPT_IDS: [&str; 14] = ["1", "2", "2a", "2b", "2x", "2y", "5", "6", "7", "y", "apr1", "P", "H", "S"];
+/// The first letters of longer identifiers, such as `$argon2id$…` and Django's `pbkdf2_sha256$…`.
+const CRYPT_FAMILIES: [&str; 6] = ["argon2", "pbkdf2", "scrypt", "bcrypt", "sha1", "md5"];
+
+/// The error for a file that is not text.
+pub(crate) fn binary_format(bytes: &[u8]) -> Option<&'static str> {
+    match bytes {
+        [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => {
+            Some("this is a spreadsheet or a ZIP archive, not a text file: save it as CSV UTF-8, or unpack it")
+        }
+        [0x1f, 0x8b, ..] => Some("this file is compressed with gzip: unpack it first"),
+        _ => None,
+    }
+}
+
+/// The format that a text appears to have.
+pub(crate) fn text_format(text: &str) -> Option<&'static str> {
+    let is_content = |line: &&str| !line.is_empty() && !line.starts_with('#') && !line.starts_with("version:");
+    let first = lines(text).map(str::trim).find(is_content)?;
+    match first.split_once(':') {
+        _ if first.starts_with(['{', '[']) => Some("JSON"),
+        _ if first.starts_with('<') => Some("XML"),
+        Some(("dn" | "DN", _)) => Some("LDIF"),
+        Some((_, hash)) if is_hash(hash) => Some("htpasswd"),
+        Some(("users", "")) => Some("YAML"),
+        None if first == "---" => Some("YAML"),
+        None if first.contains([',', ';', '\t']) => Some("CSV"),
+        _ => None,
+    }
+}
+
+/// The error for a text that has another format than `expected`.
+pub(crate) fn other_format(text: &str, expected: &str) -> Option<String> {
+    let found = text_format(text).filter(|found| *found != expected)?;
+    Some(format!("this file looks like {found}, not {expected}: run `symbolon import --help` to see the formats"))
+}
+
+/// The scheme and the rest of a value such as `{SSHA}…` (RFC 2307, section 5.3).
+pub(crate) fn scheme(value: &str) -> Option<(&str, &str)> {
+    let (scheme, rest) = value.strip_prefix('{')?.split_once('}')?;
+    let is_name = scheme.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    (is_name && !scheme.is_empty()).then_some((scheme, rest))
+}
+
+/// Whether a value is marked as a password hash, whether or not a node can verify it.
+pub(crate) fn is_hash(value: &str) -> bool {
+    let is_family = |id: &str| CRYPT_FAMILIES.iter().any(|family| id.starts_with(family));
+    let is_crypt = match value.strip_prefix('$') {
+        Some(rest) => rest.split_once('$').is_some_and(|(id, _)| CRYPT_IDS.contains(&id) || is_family(id)),
+        None => is_family(value) && value.matches('$').count() >= 2,
+    };
+    is_crypt || scheme(value).is_some_and(|(_, rest)| !rest.is_empty())
+}
+
+/// The lines of a text that uses LF, CRLF or CR.
+pub(crate) fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.split_terminator('\n').flat_map(|line| line.strip_suffix('\r').unwrap_or(line).split('\r'))
+}
