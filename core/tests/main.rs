@@ -29,6 +29,7 @@ mod envelope_python;
 mod envelope_replay;
 mod forward_auth;
 mod gossip_rounds;
+mod imported_hashes;
 mod invitations;
 mod keys_signing;
 mod ldap;

@@ -57,6 +57,7 @@ mod hostile;
 mod hosts;
 mod http;
 mod identity;
+mod imported_hashes;
 mod init;
 mod invitation_links;
 mod invited;

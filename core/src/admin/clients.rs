@@ -20,8 +20,8 @@ use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
 use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, Member, SharedSecrets, Sub,
-    Subject, View, status,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, ImportedSecret, Member,
+    SharedSecrets, Sub, Subject, View, status,
 };
 use crate::uri::with_small_host;
 
@@ -339,6 +339,7 @@ impl Decision for DeleteClient {
             Change::remove::<ClientSecret>(&self.id),
             Change::remove::<SharedSecrets>(&self.id),
         ];
+        changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
         changes.extend(super::logos::removal(on.state, &self.id));
         changes.extend(apps::removal(on, &self.id, client));
         if !mutants::on(Mutant::DenyLoses) {
@@ -373,6 +374,11 @@ impl Decision for RotateSecret {
         let secrets = ClientSecret { current, former, registration, creation: client.creation };
         let mut changes = vec![Change::put(self.id.as_str(), &secrets)?];
         changes.extend(shared(on, &self.id, client, &secret)?);
+        // An imported secret is kept only while it is the former one.
+        let imported = on.state.imported_secret(&self.id).map(|imported| imported.reference);
+        if imported != known.map(|known| known.current) {
+            changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
+        }
         if client.has_given_secret.is_some() {
             let client = Client { has_given_secret: None, ..client.clone() };
             changes.extend(Change::edit(on.state, &self.id, &client)?);

@@ -9,11 +9,12 @@ use super::{SetMembership, must_repeat_denials, patched};
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop, Work};
 use crate::config::StaticUser;
 use crate::fault::Invalid;
+use crate::login::foreign_hash;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, Credential, EmailChange, Enrolments, FactorResets, Group, Member, Membership, Namespace, Origin,
-    Profile, Sub, Subject, UpstreamIdentity, View, name, status,
+    AppPassword, Credential, EmailChange, Enrolments, FactorResets, Group, ImportedPassword, Member, Membership,
+    Namespace, Origin, Profile, Sub, Subject, UpstreamIdentity, View, name, status,
 };
 use crate::time::Wall;
 
@@ -135,6 +136,7 @@ impl Decision for EditUser {
         {
             let credential = Credential::replacement(password, on.now.wall, user.sub);
             changes.push(Change::put(self.name.as_str(), &credential)?);
+            changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
             changes.extend(Change::end_all_of(&self.name, on.state));
         }
         Ok(((), changes))
@@ -243,6 +245,7 @@ impl Decision for DeleteUser {
             Change::remove::<FactorResets>(&self.name),
             Change::remove::<Enrolments>(&self.name),
         ]);
+        changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
         changes.extend(Change::end_all_of(&self.name, on.state));
         changes.extend(Change::end_api_tokens_of(&self.name, on.state, on.now.wall));
         if user.is_disabled {
@@ -334,11 +337,18 @@ fn unless_current<'a>(
     user: &str,
     on: &Context<'_>,
 ) -> Result<Option<&'a Password>, Stop<Refusal>> {
-    let is_current = match (password, on.state.passwords(user).as_slice()) {
-        (Some(Password::Hash(hash)), [current]) => *hash == current.password,
-        (Some(Password::Plain(password)), [current]) if !current.is_in_directory() => {
-            let verify = || Work::VerifyPassword { password: password.clone(), hash: current.password.clone() };
-            on.known.verified(&current.password).ok_or_else(|| Stop::Work(verify()))?
+    let current = match on.state.passwords(user)[..] {
+        [current] if !current.is_in_directory() => on.state.password_hash(user, current),
+        _ => None,
+    };
+    // A match of the beginning alone does not show that the password is the same.
+    let is_truncated =
+        |hash: &str, password: &str| foreign_hash::parse(hash).is_ok_and(|hash| hash.truncates(password));
+    let is_current = match (password, current) {
+        (Some(Password::Hash(hash)), Some(current)) => hash == current,
+        (Some(Password::Plain(password)), Some(current)) if !is_truncated(current, password) => {
+            let verify = || Work::VerifyPassword { password: password.clone(), hash: current.to_owned() };
+            on.known.verified(current).ok_or_else(|| Stop::Work(verify()))?
         }
         _ => false,
     };

@@ -117,6 +117,11 @@ impl Change {
         Change::Remove(CellId::of::<T>(id))
     }
 
+    /// Removes a member of a collection, if this node stores it and this build reads it.
+    pub(crate) fn remove_if_present<T: Member>(state: &View, id: &str) -> Option<Change> {
+        state.value(T::COLLECTION, id).filter(|_| state.knows(T::COLLECTION)).map(|_| Change::remove::<T>(id))
+    }
+
     /// Denies a user, a client or a key. The denial wins over concurrent changes on other nodes.
     pub fn deny(denials: Collection, id: &str) -> Change {
         Change::Put(CellId::new(denials, id), status::denied())

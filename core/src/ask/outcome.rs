@@ -52,7 +52,7 @@ pub enum Outcome<A> {
 
 /// Slow work, done outside the replica.
 pub enum Work {
-    /// Compare a password with an Argon2id hash in PHC string form.
+    /// Compare a password with an Argon2id hash in PHC string form, or with an imported hash.
     VerifyPassword {
         /// The password as it was typed.
         password: Zeroizing<String>,

@@ -19,8 +19,8 @@ use crate::ask::{Change, Context, Decided, Decision, Stop, Work};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, MAX_PASSKEYS, Passkey, RecoveryCodes, ResetCounts, Sub,
-    UpstreamIdentity, View,
+    AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, ImportedPassword, MAX_PASSKEYS, Passkey, RecoveryCodes,
+    ResetCounts, Sub, UpstreamIdentity, View,
 };
 use crate::time::Wall;
 use crate::uri;
@@ -246,7 +246,8 @@ pub(super) fn set_password(
     let hash = on.known.hashed().ok_or_else(|| Stop::Work(Work::HashPassword { password: password.clone() }))?;
     let credential = Credential::replacement(hash.to_owned(), on.now.wall, session.sub);
     let put = Change::put(session.user.as_str(), &credential)?;
-    Ok(((), session.and_end_all(on, vec![put])))
+    let imported = Change::remove_if_present::<ImportedPassword>(on.state, &session.user);
+    Ok(((), session.and_end_all(on, std::iter::once(put).chain(imported).collect())))
 }
 
 impl Decision for SetUpAuthenticator {

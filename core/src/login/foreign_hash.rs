@@ -2,14 +2,19 @@
 //! changes that store them. The node computes the hashes.
 
 mod formats;
+mod slowest;
 
 use data_encoding::HEXLOWER;
 
+pub use self::slowest::SlowestHashes;
 use crate::ask::{Change, Context};
 use crate::fault::Invalid;
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, ClientSecret, Credential, ImportedPassword, ImportedSecret, Sub,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, Credential, ImportedPassword, ImportedSecret, Sub, View,
 };
+
+/// bcrypt ignores the rest of its key.
+pub const BCRYPT_KEY_BYTES: usize = 72;
 
 /// The most memory that checking one hash may require, in KiB.
 const MAX_MEMORY_KIB: u64 = 128 * 1024;
@@ -123,11 +128,26 @@ pub fn secret_changes(
     Ok(vec![Change::put(id, &imported)?, Change::put(id, &secret)?])
 }
 
+/// The scheme of a user's password hash, if it is still the imported one.
+pub fn scheme_of(view: &View, user: &str) -> Option<Scheme> {
+    parse(&view.foreign_password(user)?.hash).ok().map(|hash| hash.scheme)
+}
+
 fn refusal(problem: impl Into<String>) -> Invalid {
     Invalid::new("password_hash", problem)
 }
 
 impl ForeignHash {
+    /// The hash as the source stored it.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Whether other passwords with the same beginning match wherever this one does.
+    pub(crate) fn truncates(&self, password: &str) -> bool {
+        matches!(self.scheme, Scheme::Bcrypt { prehash: Prehash::None, .. }) && password.len() >= BCRYPT_KEY_BYTES
+    }
+
     /// The algorithm and its parameters.
     pub fn scheme(&self) -> Scheme {
         self.scheme

@@ -9,14 +9,15 @@ use super::directory::reinstate;
 use super::second::{self, Passed};
 use super::session::{Session, amr};
 use super::upstream::{self, UpstreamFault, Vouched};
-use crate::ask::{Attested, Context, Decided, Decision, Inquiry, Stop, Work};
+use crate::ask::{Attested, Change, Context, Decided, Decision, Inquiry, Stop, Work};
 use crate::config::Upstream;
+use crate::mutants::{self, Mutant};
 use crate::state::name::form;
-use crate::state::{Credential, DataKey, Namespace, Sub, View};
+use crate::state::{Credential, DataKey, ImportedPassword, Namespace, Sub, View};
 
 /// The hash that is checked when there is no such user, so that the attempt takes as long as for a real user: Argon2id
 /// with the parameters of real hashes.
-const NOBODY: &str =
+pub(super) const NOBODY: &str =
     "$argon2id$v=19$m=19456,t=2,p=1$c3ltYm9sb24tbm9ib2R5$2a6nN3BqAv0JM6xWc1o3n0kkRkVqkfR9rgvPTu4JtCQ";
 
 /// Checks a password. It opens a session, unless the user has to present a second factor.
@@ -91,7 +92,7 @@ impl Decision for LogIn {
             (user, _) => user.as_deref().unwrap_or_default(),
         };
         match (self.check(on, name)?, directory) {
-            (Some(sub), _) => Ok((second::admit(on, name, sub, amr::PASSWORD)?, Vec::new())),
+            (Some(sub), _) => Ok((second::admit(on, name, sub, amr::PASSWORD)?, self.upgrade(on, name, sub)?)),
             (None, Some(directory)) => self.judge_by_directory(on, directory),
             (None, None) => Err(self.fail(on, LoginFault::BadCredentials)),
         }
@@ -109,7 +110,8 @@ impl LogIn {
     fn check(&self, on: &Context<'_>, name: &str) -> Result<Option<Sub>, Stop<LoginFault>> {
         let user = on.state.user(name).filter(|user| !user.is_disabled && password_of(on.state, name).is_some());
         let known = user.map(|_| on.state.passwords(name)).unwrap_or_default();
-        let hashes: Vec<&str> = known.iter().map(|credential| credential.password.as_str()).collect();
+        let hashes: Option<Vec<&str>> = known.iter().map(|one| on.state.password_hash(name, one)).collect();
+        let (user, hashes) = (user.filter(|_| hashes.is_some()), hashes.unwrap_or_default());
         for hash in if hashes.is_empty() { &[NOBODY][..] } else { &hashes } {
             match on.known.verified(hash) {
                 None => {
@@ -121,6 +123,22 @@ impl LogIn {
             }
         }
         Ok(user.map(|user| user.sub))
+    }
+
+    /// Replaces the foreign hash of a password that has just been verified. The credential is not written, so this is
+    /// not a new password.
+    fn upgrade(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, Stop<LoginFault>> {
+        let Some(foreign) = on.state.foreign_password(name).filter(|_| on.state.readiness.is_ready()) else {
+            return Ok(Vec::new());
+        };
+        let work = || Stop::Work(Work::HashPassword { password: self.password.clone() });
+        let hash = on.known.hashed().ok_or_else(work)?.to_owned();
+        let change = if mutants::on(Mutant::RehashRewritesCredential) {
+            Change::put(name, &Credential::new(hash, on.now.wall, sub))
+        } else {
+            Change::put(name, &ImportedPassword { reference: foreign.reference.clone(), hash, is_upgraded: true })
+        };
+        Ok(change.into_iter().collect())
     }
 
     /// Refuses the log-in, unless another node knows more: the user may have been added there, or their password changed, a moment ago.

@@ -93,6 +93,11 @@ impl Presentation {
         mcp_client.map_or_else(|| self.names(), super::mcp::audit_name)
     }
 
+    /// The client ID and both readings of the secret, if the request has a secret. Nothing is verified.
+    pub(super) fn secrets(&self) -> Option<(Cow<'_, str>, [Zeroizing<String>; 2])> {
+        credentials(self).ok().and_then(|Credentials { id, secret, .. }| Some((id, secret?)))
+    }
+
     /// The client id in the request, for the audit trail. Nothing is verified.
     pub(super) fn names(&self) -> String {
         credentials(self).map(|credentials| credentials.id.into_owned()).unwrap_or_default()
@@ -155,7 +160,9 @@ fn verify_credentials<'a>(on: &Context<'a>, presentation: &'a Presentation) -> R
     };
     let client = on.state.get::<Client>(&id);
     let registered = on.state.client_secret(&id);
-    let matches = [hash(0), hash(1)].map(|presented| secret_matches(registered, &presented, on.now.wall));
+    let imported = on.state.imported_secret(&id);
+    let presented = [hash(0), hash(1)].map(|hash| imported.map_or(hash, |imported| imported.resolve(hash)));
+    let matches = presented.map(|presented| secret_matches(registered, &presented, on.now.wall));
     let matches = matches[0] | matches[1];
     let signed = match (client.filter(|client| client.auth_method.is_by_assertion()), &assertion) {
         (Some(client), Some(assertion)) => assertion.proves(on, client, &presentation.assertion)?,

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use super::parts::{Basis, Held, Next, PullResult};
-use super::trail::{SYNC_USER, UserSync, name_of};
+use super::trail::{UserSync, name_of};
 use super::{CallId, Effect, Fact, Replica};
 use crate::ask::{
     Actor, AnyAnswer, AnyQuestion, Change, Context, Details, Holders, Known, Outcome, Unavailable, Work, Worked,
@@ -243,8 +243,8 @@ impl Replica {
         let entries = touched.take(MAX_ENTRIES).map(name_of).collect();
         let (action, subject) = (asked.question.name(), asked.question.subject());
         match UserSync::of(action, changes, before) {
-            Some(UserSync { user, is_new, details }) => {
-                Touched { action: SYNC_USER, subject: user.unwrap_or(subject), entries, is_new, details }
+            Some(UserSync { action, user, is_new, details }) => {
+                Touched { action, subject: user.unwrap_or(subject), entries, is_new, details }
             }
             None => Touched { action, subject, entries, is_new, details },
         }

@@ -7,20 +7,24 @@ use serde_json::json;
 use super::Replica;
 use crate::ask::{Change, Details};
 use crate::crdt::{Changes, NodeId, VersionVector};
-use crate::state::{CellId, Member, Membership, Profile, View};
+use crate::state::{CellId, ImportedPassword, Member, Membership, Profile, View};
 use crate::wire::audit::AuditEntry;
 
 /// The most lines that one delta adds. Further changes are only counted, in one line for each author.
 const MAX_MERGED_LINES: usize = 100;
 
 /// The action for the changes that a sign-in copies from a directory or an upstream provider.
-pub(super) const SYNC_USER: &str = "sync_user";
+const SYNC_USER: &str = "sync_user";
+/// The action for a sign-in's upgrade of an imported password hash.
+const UPGRADE_PASSWORD: &str = "upgrade_password";
 /// The requests that make such changes. Their names are reserved for the entry of the sign-in itself, which the node
 /// writes only once the user has presented every factor.
 const SIGN_INS: [&str; 4] = ["login", "login_upstream", "login_kerberos", "passkey_login"];
 
 /// What a sign-in changes about its user.
 pub(super) struct UserSync {
+    /// The action in the audit log.
+    pub(super) action: &'static str,
     /// The login name. `None` if neither the profile nor a membership changes.
     pub(super) user: Option<String>,
     /// Whether the sign-in creates the user.
@@ -34,6 +38,12 @@ impl UserSync {
     pub(super) fn of(request: &str, changes: &[Change], before: &View) -> Option<UserSync> {
         if !SIGN_INS.contains(&request) {
             return None;
+        }
+        if let [Change::Put(cell, _)] = changes
+            && cell.collection == ImportedPassword::COLLECTION
+        {
+            let user = Some(cell.id.to_string());
+            return Some(UserSync { action: UPGRADE_PASSWORD, user, is_new: false, details: Details::new() });
         }
         let (mut user, mut added, mut removed) = (None, Vec::new(), Vec::new());
         for change in changes {
@@ -52,7 +62,7 @@ impl UserSync {
         let details = lists.filter(|(_, groups)| !groups.is_empty());
         let details = details.map(|(key, groups)| (key.to_owned(), json!(groups))).collect();
         let is_new = user.as_deref().is_some_and(|user| before.user(user).is_none());
-        Some(UserSync { user, is_new, details })
+        Some(UserSync { action: SYNC_USER, user, is_new, details })
     }
 }
 

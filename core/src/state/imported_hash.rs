@@ -6,6 +6,7 @@
 //! cells treats the reference as a hash that nothing matches.
 
 use minicbor::{Decode, Encode};
+use subtle::ConstantTimeEq;
 
 use super::text::check_text;
 use super::{ClientSecret, Collection, Credential, Member, View, status};
@@ -50,6 +51,14 @@ pub struct ImportedSecret {
 impl ImportedPassword {
     /// The start of every reference. No password hash starts like this.
     pub(crate) const PREFIX: &str = "imported ";
+}
+
+impl ImportedSecret {
+    /// The value to look for in the [`ClientSecret`], given the SHA-256 of a presented secret.
+    pub(crate) fn resolve(&self, presented: [u8; 32]) -> [u8; 32] {
+        let is_imported = self.upgraded.is_some_and(|upgraded| upgraded.ct_eq(&presented).into());
+        if is_imported { self.reference } else { presented }
+    }
 }
 
 impl View {

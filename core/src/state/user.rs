@@ -141,7 +141,7 @@ pub struct Sub(
 #[cbor(map)]
 pub struct Credential {
     /// The password's hash, Argon2id in PHC string form; or [`Credential::IN_DIRECTORY`] and the person's identifier in
-    /// the directory.
+    /// the directory; or a reference to an [`ImportedPassword`](super::ImportedPassword).
     #[n(0)]
     pub password: String,
     /// When it was set.

@@ -59,6 +59,7 @@ impl DataKey {
             DataKey::Client(_) => &[
                 Client::COLLECTION,
                 ClientSecret::COLLECTION,
+                super::ImportedSecret::COLLECTION,
                 SharedSecrets::COLLECTION,
                 ExchangeRule::COLLECTION,
                 super::AppCertificates::COLLECTION,
@@ -68,6 +69,7 @@ impl DataKey {
                 Profile::COLLECTION,
                 Sub::COLLECTION,
                 Credential::COLLECTION,
+                super::ImportedPassword::COLLECTION,
                 EmailChange::COLLECTION,
                 status::USERS,
                 Authenticator::COLLECTION,

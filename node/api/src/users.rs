@@ -55,6 +55,9 @@ pub struct UserResponse {
     pub disabled: bool,
     /// Whether the cluster stores a password for the user.
     pub has_password: bool,
+    /// The algorithm of the user's imported password hash, until a sign-in replaces that hash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub imported_password_hash: Option<String>,
     /// Whether the user has a second factor.
     pub has_second_factor: bool,
     /// The number of passkeys.

@@ -1,10 +1,13 @@
 //! Password hashing with Argon2id. It limits the cost of a hash, and returns the memory to the operating system after
 //! each one.
 
+mod foreign;
+
 use argon2::password_hash::phc::{Output, ParamsString, PasswordHash, Salt};
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use subtle::ConstantTimeEq;
 use symbolon_core::crypto::{Crypto, Secret32};
+use symbolon_core::login::foreign_hash::{self, Scheme};
 use symbolon_core::state::name::password_form;
 use zeroize::Zeroizing;
 
@@ -56,14 +59,29 @@ pub fn check_form(phc: &str) -> Result<(), String> {
     Parsed::read(phc).map(drop)
 }
 
-/// Returns true if the password matches the hash. A hash that [`check_form`] refuses matches no password.
+/// Returns true if the password matches the hash. A hash that both [`check_form`] and [`foreign_hash::parse`] refuse
+/// matches no password, and no hash matches a password that [`hash`] refuses.
 ///
 /// Older builds hashed the password as it was typed. So a password that is not in its [form](password_form) is tried in both ways, and that takes
 /// two hashes for every login name, known or not.
 pub fn verify(password: &str, phc: &str) -> bool {
-    let Ok(parsed) = Parsed::read(phc) else { return false };
+    if password.is_empty() || password.len() > MAX_PASSWORD_BYTES {
+        return false;
+    }
+    let Ok(parsed) = Parsed::read(phc) else {
+        return foreign_hash::parse(phc).is_ok_and(|hash| foreign::verify(password, &hash));
+    };
     let form = password_form(password);
     parsed.is_of(&form) || *form != *password && parsed.is_of(password)
+}
+
+/// At most how many times longer [`verify`] takes for this password than for one of 16 ASCII characters.
+pub(crate) fn relative_cost(password: &str, scheme: Scheme) -> u32 {
+    match scheme {
+        Scheme::Argon2 { .. } if *password_form(password) != *password => 2,
+        Scheme::ShaCrypt { .. } => 1 + password.len().min(foreign::MAX_SHA_CRYPT_PASSWORD_BYTES) as u32 / 40,
+        _ => 1,
+    }
 }
 
 /// New parameters for deriving a key from a passphrase: a PHC string without a hash.
@@ -133,11 +151,14 @@ fn compute(
     algorithm: Algorithm,
     length: usize,
 ) -> Result<Zeroizing<Vec<u8>>, String> {
-    let mut memory = Vec::with_capacity(params.block_count().max(RESERVED_KIB));
-    memory.resize(params.block_count(), Block::default());
     let mut output = Zeroizing::new(vec![0; length]);
-    Argon2::new(algorithm, Version::V0x13, params.clone())
-        .hash_password_into_with_memory(password, salt, &mut output, &mut memory)
-        .map_err(|e| e.to_string())?;
+    run_argon2(&Argon2::new(algorithm, Version::V0x13, params.clone()), password, salt, &mut output)?;
     Ok(output)
+}
+
+fn run_argon2(argon2: &Argon2<'_>, password: &[u8], salt: &[u8], output: &mut [u8]) -> Result<(), String> {
+    let blocks = argon2.params().block_count();
+    let mut memory = Vec::with_capacity(blocks.max(RESERVED_KIB));
+    memory.resize(blocks, Block::default());
+    argon2.hash_password_into_with_memory(password, salt, output, &mut memory).map_err(|e| e.to_string())
 }

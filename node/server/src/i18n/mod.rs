@@ -283,7 +283,7 @@ texts! {
     person: Person {
         active, disabled, never_in, edit, new_link, new_password, sessions, no_sessions, apps, no_apps, app, since, end_sessions, groups,
         no_groups, leave(group), join, add, about(name),
-        user_name, email, unconfirmed, phone, signs_in_with, password_changed, changed, sub, cannot_get_in, see_why, lost, lost_lead,
+        user_name, email, unconfirmed, phone, signs_in_with, password_changed, imported_hash, changed, sub, cannot_get_in, see_why, lost, lost_lead,
         reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
         confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
     }
@@ -409,6 +409,7 @@ texts! {
         left_directory(person), directory_synced(person),
         invitation_created(name), invitation_revoked(name), invitation_used(name),
         everything_ended, link_made(person), link_used(person), passkey_by_link(person),
+        password_upgraded(person), secret_upgraded(app),
         password_changed(person), password_forgotten(person), authenticator_added(person), codes_made(person),
         second_step_ended(person), passkey_added(person), passkey_removed(person), account_added(person),
         account_removed(person), person_added(person), person_changed(person), disabled(person),

@@ -3,6 +3,7 @@
 pub mod blocking_pool;
 pub mod clock;
 pub mod driver;
+mod failure_delay;
 pub mod handle;
 pub mod node;
 pub mod ports;

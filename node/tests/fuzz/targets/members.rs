@@ -63,6 +63,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppPassword>,
     same::<SamlCertificate>,
     same::<AppCertificates>,
+    same::<ImportedPassword>,
+    same::<ImportedSecret>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -169,6 +171,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
+    let values = values.chain(imported_hashes());
     values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 
@@ -190,6 +193,13 @@ fn names() -> [Vec<u8>; 4] {
     let change = EmailChange { sub, address, former: None, id: [4; 16], expires: at, known: String::new() };
     [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&AppOrigin {}), Value::of(&change)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
+}
+
+/// The values of the collections for imported hashes, in the order of [`MEMBERS`].
+fn imported_hashes() -> [Vec<u8>; 2] {
+    let password = ImportedPassword { reference: "imported 01".into(), hash: "hash".into(), is_upgraded: false };
+    let secret = ImportedSecret { reference: [1; 32], foreign: Some("hash".into()), upgraded: None };
+    [Value::of(&password), Value::of(&secret)].map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
 fn app_password() -> Vec<u8> {

@@ -12,6 +12,7 @@ use symbolon_core::admin::{
     AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
 };
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
+use symbolon_core::login::foreign_hash;
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, Weakness};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::name::new_login_name;
@@ -36,7 +37,7 @@ const READ_ONLY: ReadOnly = ReadOnly {
         ("disabled", Some("/api/admin/users/{name}/disabled")),
         ("current_username", Some("/api/admin/users/{name}/name")),
     ],
-    status: &["has_password", "has_second_factor", "passkeys", "aliases", "current_groups"],
+    status: &["has_password", "imported_password_hash", "has_second_factor", "passkeys", "aliases", "current_groups"],
     copy_marker: Some("sub"),
 };
 
@@ -89,6 +90,7 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         sub: user.sub.to_string(),
         disabled: user.is_disabled,
         has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
+        imported_password_hash: foreign_hash::scheme_of(view, name).map(|scheme| scheme.name().to_owned()),
         has_second_factor: view.has_second_factor(name),
         passkeys: view.passkeys(name).len(),
         current_groups: Some(current_groups).filter(|current| *current != groups),

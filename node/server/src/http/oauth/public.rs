@@ -226,6 +226,9 @@ where
     let form = form(&head.headers, body).await?;
     let presentation = Presentation::new(authorization(&head.headers)?, form);
     let presentation = presentation.with_certificate(certificate(&head.extensions));
+    if let Err(unavailable) = super::imported_secrets::upgrade(app, &presentation, peer.ip()).await {
+        return Err(OAuthError::temporarily_unavailable(&unavailable.to_string()));
+    }
     let question = question(presentation.with_proof(key_proof(&head.headers)?));
     match app.ask_noting_as(Actor::Anonymous(peer.ip().to_string()), question, client_in_trail).await {
         Ok(answer) => answer,

@@ -42,6 +42,7 @@ use crate::pki::tls::{self, ServerTls, TlsError};
 use crate::runtime::blocking_pool::Threads;
 use crate::runtime::clock::{CryptoEntropy, SystemClock};
 use crate::runtime::driver::{Driver, End};
+use crate::runtime::failure_delay::FailureDelay;
 use crate::runtime::handle::{Handle, Input, QUEUE, Shared};
 use crate::runtime::ports::{Mail, Net, Pending, Pods, Ports, Report, Store, StoreError, Unwatched};
 use crate::runtime::shutdown::stopped;
@@ -306,6 +307,7 @@ impl Node {
         let incarnation = boot(&ports, &config, &keys).await?;
         let shared = Arc::new(Shared::new(incarnation.replica.view(), Facts::new(&meters)));
         let (handle, inputs) = Handle::new(shared.clone());
+        FailureDelay::install(&mut ports, &handle);
         let settings = LiveSettings::install(&mut ports, &handle, settings.as_deref(), &branding);
         let members = Arc::new(Members::new(handle.clone(), &ports, &identity));
         let links = link.as_ref().map(|port| port.links.clone());

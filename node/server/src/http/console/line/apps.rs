@@ -21,6 +21,7 @@ impl Teller<'_> {
             "create_client" | "register" => [done.app_added(app), not.app_added(app)],
             "edit_client" | "manage_registration" if deed.is_new => [done.app_added(app), not.app_added(app)],
             "edit_client" | "manage_registration" => [self.edited(deed, app), not.app_changed(app)],
+            "upgrade_secret" => [done.secret_upgraded(app), not.app_changed(app)],
             "delete_client" => [done.app_deleted(app), not.app_deleted(app)],
             "set_app_logo" | "remove_app_logo" => {
                 [done.app_changed_in(app, self.text.logo.label()), not.app_changed(app)]

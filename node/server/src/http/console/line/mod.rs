@@ -147,6 +147,7 @@ impl Teller<'_> {
             "edit_user" | "sync_user" => [self.changed(deed, who), not.person_changed(who)],
             "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
             "reset_factors" => [done.factors_reset(who), not.factors_reset(who)],
+            "upgrade_password" => [done.password_upgraded(who), not.person_changed(who)],
             "change_password" => [done.password_changed(who), not.password_changed(who)],
             "forgot_password" => [done.password_forgotten(who), not.password_forgotten(who)],
             "new_authenticator" | "set_up_authenticator" => {

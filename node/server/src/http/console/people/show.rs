@@ -5,6 +5,7 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::{EditUser, EndListedSession, SetMembership};
 use symbolon_core::ask::Actor;
+use symbolon_core::login::foreign_hash;
 use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{Group, Member, Namespace, Profile, User, View};
 
@@ -43,6 +44,8 @@ struct PersonPage<'a> {
     has_factors: bool,
     last_sign_in: Option<Words<'a>>,
     password_changed: Option<Words<'a>>,
+    /// The algorithm of an imported password hash.
+    imported_hash: Option<&'static str>,
     changed: Option<Words<'a>>,
     sessions: Vec<ShownSession<'a>>,
     apps: Vec<ShownApp<'a>>,
@@ -91,6 +94,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
         last_sign_in: view.last_sign_in(login_name).map(|at| frame.time(at)),
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
+        imported_hash: foreign_hash::scheme_of(&view, login_name).map(|scheme| scheme.name()),
         changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
         sessions: listed.iter().map(|session| shown_session(text, session, &console.session)).collect(),
         usable: UsableApps::of(view, login_name),

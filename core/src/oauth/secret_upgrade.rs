@@ -1,0 +1,71 @@
+//! The first use of an imported client secret. Checking a foreign hash is slow, so client authentication never does it.
+//! The node asks this question first, which replaces the foreign hash with the secret's SHA-256.
+
+use sha2::{Digest, Sha256};
+use zeroize::Zeroizing;
+
+use super::client::{Presentation, secret_matches};
+use crate::ask::{Change, Context, Outcome, Question, Work};
+use crate::state::{ImportedSecret, Member, View};
+use crate::time::Wall;
+
+/// Checks a secret against a client's foreign hash, and upgrades the hash if it matches.
+pub struct UpgradeSecret {
+    id: String,
+    secret: Zeroizing<String>,
+}
+
+impl UpgradeSecret {
+    /// The checks that must precede a request: one for each reading of its secret, if only a foreign hash can verify it.
+    pub fn needed_for(request: &Presentation, view: &View, now: Wall) -> Vec<UpgradeSecret> {
+        let any_imported = view.ids(ImportedSecret::COLLECTION, "").next();
+        let Some((id, secrets)) = any_imported.and_then(|_| request.secrets()) else { return Vec::new() };
+        let is_known = |secret: &Zeroizing<String>| {
+            bool::from(secret_matches(view.client_secret(&id), &Sha256::digest(secret.as_bytes()).into(), now))
+        };
+        if foreign_hash(view, &id, now).is_none() || secrets.iter().any(is_known) {
+            return Vec::new();
+        }
+        let mut secrets = Vec::from(secrets);
+        secrets.dedup();
+        secrets.into_iter().map(|secret| UpgradeSecret { id: id.to_string(), secret }).collect()
+    }
+}
+
+/// The reference and the foreign hash of a client's imported secret, while that secret is valid.
+fn foreign_hash<'a>(view: &'a View, id: &str, now: Wall) -> Option<([u8; 32], &'a str)> {
+    let ImportedSecret { reference, foreign, .. } = view.imported_secret(id)?;
+    let is_valid = bool::from(secret_matches(view.client_secret(id), reference, now));
+    foreign.as_deref().filter(|_| is_valid).map(|hash| (*reference, hash))
+}
+
+impl Question for UpgradeSecret {
+    /// Whether the hash was upgraded.
+    type Answer = bool;
+
+    const NAME: &'static str = "upgrade_secret";
+
+    fn subject(&self) -> String {
+        self.id.clone()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
+        let Some((reference, hash)) = foreign_hash(on.state, &self.id, on.now.wall) else {
+            return Outcome::answer(false);
+        };
+        let Some(matches) = on.known.verified(hash) else {
+            return Outcome::Work(Work::VerifyPassword { password: self.secret.clone(), hash: hash.to_owned() });
+        };
+        let upgraded = Some(Sha256::digest(self.secret.as_bytes()).into());
+        match Change::put(self.id.as_str(), &ImportedSecret { reference, foreign: None, upgraded }) {
+            Ok(change) if matches => Outcome::Done { answer: true, changes: vec![change] },
+            _ => Outcome::answer(false),
+        }
+    }
+}
+
+impl std::fmt::Debug for UpgradeSecret {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("UpgradeSecret").field("id", &self.id).finish_non_exhaustive()
+    }
+}
