@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use symbolon_core::state::{
-    Authenticator, CellId, Client, ClientSecret, Collection, Credential, FactorResets, Group, KeyStage, Member,
-    Membership, Origin, Profile, RecoveryCodes, Scope, Sub, WrappingKeyMeta, status,
+    Authenticator, CellId, Client, ClientSecret, Collection, Credential, FactorResets, Group, ImportedPassword,
+    ImportedSecret, KeyStage, Member, Membership, Origin, Profile, RecoveryCodes, Scope, Sub, WrappingKeyMeta,
+    status,
 };
 
 use super::Place;
@@ -25,6 +26,8 @@ pub fn cell(key: &CellId) -> String {
         Profile::COLLECTION => format!("the profile of user {id}"),
         Sub::COLLECTION => format!("the identifier of user {id}"),
         Credential::COLLECTION => format!("the password of user {id}"),
+        ImportedPassword::COLLECTION => format!("the imported password hash of user {id}"),
+        ImportedSecret::COLLECTION => format!("the imported secret hash of {id}"),
         status::USERS => format!("the status of user {id}"),
         Authenticator::COLLECTION => format!("the authenticator app of user {id}"),
         RecoveryCodes::COLLECTION => format!("the recovery codes of user {id}"),
@@ -44,7 +47,7 @@ pub fn user(key: &CellId) -> Option<&str> {
     match key.collection {
         Profile::COLLECTION | Sub::COLLECTION | Credential::COLLECTION | status::USERS => Some(&key.id),
         Origin::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
-        FactorResets::COLLECTION => Some(&key.id),
+        FactorResets::COLLECTION | ImportedPassword::COLLECTION => Some(&key.id),
         // The other marks have a separator in their ID.
         status::APP_PASSWORDS => Some(&*key.id).filter(|id| !id.contains(char::is_control)),
         Membership::COLLECTION => Some(Membership::parse(&key.id)?.0),

@@ -67,6 +67,8 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
         without.collections.insert(FactorResets::COLLECTION.0);
+        without.collections.insert(symbolon_core::state::ImportedPassword::COLLECTION.0);
+        without.collections.insert(symbolon_core::state::ImportedSecret::COLLECTION.0);
         without.collections.insert(symbolon_core::state::AppOrigin::COLLECTION.0);
         without.collections.extend([StoredSection::COLLECTION.0, SiteLogo::COLLECTION.0]);
         let policies = [ClusterPolicies::COLLECTION, FilePolicyStart::COLLECTION, Enrolments::COLLECTION];
@@ -131,6 +133,10 @@ pub fn work(work: Work) -> Worked {
         Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
         Work::Fetch { address, .. } => {
             Worked::Fetched { text: errands::client_document(&address), address, is_fresh: true }
+        }
+        // Imported hashes are real, because the node refuses any other.
+        Work::VerifyPassword { password, hash } if hash.starts_with("{SSHA") => {
+            Worked::Verified { matches: symbolon_server::crypto::password::verify(&password, &hash), hash }
         }
         other => testkit::work(other),
     }

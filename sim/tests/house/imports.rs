@@ -110,6 +110,7 @@ const SERVER: Layers = &[
     &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd", "settings", "ldap"],
     &["setup::branding", "pki::acme", "pki::certificate", "setup::new_node", "cluster::new_pod"],
     &["runtime::blocking_pool", "cluster::link", "net::listeners", "cluster::members", "setup::own_command", "mail"],
+    &["runtime::failure_delay"],
     &["directory", "net::fetch", "cluster::kubernetes", "cluster::peer_http", "recipes", "net::server"],
     &["net::client", "runtime::handle", "i18n", "saml"],
     &["runtime::clock", "net::dial", "telemetry", "pki::tls"],
