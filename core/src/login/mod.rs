@@ -10,6 +10,7 @@ mod enrolment;
 pub mod foreign_hash;
 mod form_secret;
 pub mod hbac;
+pub mod imported;
 mod kerberos;
 mod link;
 mod listing;
