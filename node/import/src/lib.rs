@@ -3,6 +3,7 @@
 //! Each source has a module with a function `read`. Readers perform no I/O. They check the format of a file; the node
 //! checks names, hashes and conflicts with existing data.
 
+pub mod keycloak;
 pub mod text;
 
 use symbolon_api::import::{Note, Records};

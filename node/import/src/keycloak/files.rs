@@ -1,0 +1,160 @@
+//! Parses the files of an export, and selects one realm.
+
+use std::collections::BTreeSet;
+
+use serde_json::error::Category;
+use symbolon_api::import::Note;
+
+use super::model::{List, Realm, TOO_MANY, User};
+use crate::{File, MAX_BYTES, MAX_ERRORS, MAX_USERS, note, text};
+
+/// The realm that contains Keycloak's own administrators.
+pub const MASTER: &str = "master";
+const MAX_REALM_NAME_BYTES: usize = 64;
+const EXPORT: &str = "export the realm with `kc.sh export --realm NAME --dir DIRECTORY`";
+
+/// One realm, with the users from all of its files.
+pub struct Export<'a> {
+    pub name: String,
+    /// The name of the realm file.
+    pub file: &'a str,
+    /// The realm, without its users.
+    pub realm: Realm,
+    /// The users, by file.
+    pub users: Vec<(&'a str, Vec<User>)>,
+    /// The other realms in the files.
+    pub others: Vec<String>,
+}
+
+impl Export<'_> {
+    /// The realm's name, limited to the characters and the length that a node serves.
+    pub fn url_name(&self) -> String {
+        let plain = |char: char| if char.is_ascii_alphanumeric() || "._~".contains(char) { char } else { '-' };
+        self.name.chars().take(MAX_REALM_NAME_BYTES).map(plain).collect()
+    }
+}
+
+pub fn load<'a>(files: &'a [File], wanted: Option<&str>) -> Result<Export<'a>, Vec<Note>> {
+    let first = files.first().map_or("", |file| file.name.as_str());
+    if files.iter().map(|file| file.bytes.len()).sum::<usize>() > MAX_BYTES {
+        let message = format!("the files are larger than {} MiB: export only one realm", MAX_BYTES >> 20);
+        return Err(vec![note(first, message)]);
+    }
+    let (mut documents, mut errors) = (Vec::new(), Vec::new());
+    for file in files.iter().filter(|file| !is_hidden(file)) {
+        match parse(file) {
+            Ok(realms) => documents.extend(realms.into_iter().map(|realm| (file.name.as_str(), realm))),
+            Err(error) => errors.push(error),
+        }
+        if errors.len() == MAX_ERRORS {
+            break;
+        }
+    }
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    let mut names: BTreeSet<String> = documents.iter().filter_map(|(_, realm)| realm.realm.clone()).collect();
+    let name = choose(&names, wanted).map_err(|message| vec![note(first, message)])?;
+    names.remove(&name);
+    documents.retain(|(_, realm)| realm.realm.as_ref() == Some(&name));
+    combine(name, documents, names).map_err(|error| vec![error])
+}
+
+/// Whether a file manager may have added the file to the directory, as with `.DS_Store`.
+fn is_hidden(file: &File) -> bool {
+    let name = file.name.rsplit(['/', '\\']).next().unwrap_or_default();
+    (name.starts_with('.') || matches!(name, "Thumbs.db" | "desktop.ini")) && !file.bytes.starts_with(b"{")
+}
+
+fn parse(file: &File) -> Result<Vec<Realm>, Note> {
+    let wrong = |what: &str| note(&file.name, format!("this is {what}, not a Keycloak realm export: {EXPORT}"));
+    if file.bytes.starts_with(b"PK\x03\x04") || file.bytes.starts_with(&[0x1f, 0x8b]) {
+        return Err(note(&file.name, "this is a compressed archive: extract it, and import the directory"));
+    }
+    let text = text::decode(file)?;
+    let realms = match text.trim_start().as_bytes().first() {
+        Some(b'{') => serde_json::from_str(&text).map(|realm| vec![realm]),
+        Some(b'[') => serde_json::from_str(&text).map(|realms: List<Realm>| realms.0),
+        _ => return Err(wrong(describe(&text))),
+    };
+    let realms = realms.map_err(|error| json_error(file, &error))?;
+    match realms.iter().find(|realm| realm.realm.as_deref().is_none_or(str::is_empty)) {
+        Some(realm) if realm.client_id.is_some() => Err(wrong("the export of a client")),
+        Some(_) => Err(wrong("JSON without the field \"realm\"")),
+        None => Ok(realms),
+    }
+}
+
+fn describe(text: &str) -> &'static str {
+    let line = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'));
+    match line {
+        None => "an empty file",
+        Some(line) if line.starts_with('<') => "XML or HTML",
+        Some(line) if line.starts_with("dn:") || line == "version: 1" => "an LDIF file",
+        Some(line) if line == "---" || line.ends_with(':') || line.contains(": ") => "a YAML file",
+        Some(line) if line.contains(":$") || line.contains(":{") => "an htpasswd file",
+        Some(line) if line.contains([',', ';', '\t']) => "a CSV file",
+        Some(_) => "plain text",
+    }
+}
+
+/// The parser's own message is not used, because it can quote a secret.
+fn json_error(file: &File, error: &serde_json::Error) -> Note {
+    let location = format!("{}, line {}, column {}", file.name, error.line(), error.column());
+    let message = match error.classify() {
+        Category::Data if error.to_string().starts_with(TOO_MANY) => too_many(),
+        Category::Data => format!("this value is not valid in a Keycloak realm export: {EXPORT}"),
+        Category::Eof => "the file is incomplete: export or copy it again".to_owned(),
+        Category::Syntax | Category::Io => "the file is not valid JSON: correct it, or export it again".to_owned(),
+    };
+    note(location, message)
+}
+
+fn too_many() -> String {
+    format!("an import is limited to {MAX_USERS} users, and to as many entries in any other list")
+}
+
+fn choose(names: &BTreeSet<String>, wanted: Option<&str>) -> Result<String, String> {
+    let all = Vec::from_iter(names.iter().map(String::as_str));
+    let ordinary = Vec::from_iter(all.iter().copied().filter(|name| *name != MASTER));
+    match (wanted, all.as_slice(), ordinary.as_slice()) {
+        (_, [], _) => Err(format!("the files contain no realm: {EXPORT}")),
+        (Some(name), ..) if names.contains(name) => Ok(name.to_owned()),
+        (Some(name), ..) => Err(format!("there is no realm {name:?}: set --realm to one of: {}", all.join(", "))),
+        (None, [name], _) | (None, _, [name]) => Ok((*name).to_owned()),
+        (None, ..) => Err(format!("the files contain several realms: set --realm to one of: {}", all.join(", "))),
+    }
+}
+
+fn combine(name: String, documents: Vec<(&str, Realm)>, others: BTreeSet<String>) -> Result<Export<'_>, Note> {
+    let (mut main, mut users, mut count) = (None, Vec::new(), 0);
+    for (file, mut realm) in documents {
+        let mut list = std::mem::take(&mut realm.users.0);
+        list.extend(std::mem::take(&mut realm.federated_users.0).into_iter().map(federated));
+        count += list.len();
+        if count > MAX_USERS {
+            return Err(note(file, too_many()));
+        }
+        users.push((file, list));
+        let is_main = realm.id.is_some() || realm.enabled.is_some() || realm.roles.is_some();
+        if (is_main || !realm.clients.is_empty() || !realm.groups.is_empty())
+            && let Some((other, _)) = main.replace((file, realm))
+        {
+            return Err(note(file, format!("{other} also contains the realm {name:?}: import only one export")));
+        }
+    }
+    let Some((file, realm)) = main else {
+        let message = format!("this file has only users: also pass {name}-realm.json, or the whole directory");
+        return Err(note(users.first().map_or("", |(file, _)| file), message));
+    };
+    Ok(Export { name, file, realm, users, others: others.into_iter().collect() })
+}
+
+/// Completes a user who exists only in an external store, and whose ID is `f:PROVIDER:USERNAME`.
+fn federated(mut user: User) -> User {
+    let external = user.id.as_deref().and_then(|id| id.splitn(3, ':').nth(2));
+    user.username = user.username.or(external.map(str::to_owned));
+    user.federation_link.get_or_insert_default();
+    user.enabled.get_or_insert(!user.attributes.all("ENABLED").iter().any(|value| value == "false"));
+    user
+}

@@ -1,0 +1,318 @@
+//! The parts of Keycloak's realm export that the reader uses.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::marker::PhantomData;
+use std::ops::Deref;
+
+use serde::de::{Error, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
+use zeroize::Zeroizing;
+
+use crate::MAX_USERS;
+
+/// The start of the parser's error for a list with more than [`MAX_USERS`] entries.
+pub const TOO_MANY: &str = "too many entries";
+
+/// A realm file, or one of its users files.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Realm {
+    pub realm: Option<String>,
+    pub id: Option<String>,
+    pub enabled: Option<bool>,
+    pub users: List<User>,
+    pub federated_users: List<User>,
+    pub groups: List<Group>,
+    pub roles: Option<Roles>,
+    pub clients: List<Client>,
+    pub client_scopes: List<ClientScope>,
+    pub default_default_client_scopes: List<String>,
+    pub default_optional_client_scopes: List<String>,
+    pub scope_mappings: List<ScopeMapping>,
+    pub client_scope_mappings: Option<BTreeMap<String, List<ScopeMapping>>>,
+    pub default_groups: List<String>,
+    pub browser_flow: Option<String>,
+    pub authentication_flows: List<Flow>,
+    pub default_signature_algorithm: Option<String>,
+    pub access_token_lifespan: Option<i64>,
+    pub verify_email: Option<bool>,
+    pub registration_allowed: Option<bool>,
+    pub password_policy: Option<String>,
+    pub otp_policy_algorithm: Option<String>,
+    pub otp_policy_digits: Option<u8>,
+    pub otp_policy_period: Option<u32>,
+    pub web_authn_policy_rp_id: Option<String>,
+    pub web_authn_policy_passwordless_rp_id: Option<String>,
+    pub smtp_server: Config,
+    pub identity_providers: List<Named>,
+    pub organizations: List<Named>,
+    pub components: Option<BTreeMap<String, List<Named>>>,
+    pub client_policies: Option<ClientPolicies>,
+    /// Present only in the export of a single client.
+    pub client_id: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Named {
+    pub alias: Option<String>,
+    pub name: Option<String>,
+    pub enabled: Option<Value>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct ClientPolicies {
+    pub policies: List<Named>,
+}
+
+/// Role names by client ID.
+pub type ClientRoles = Option<BTreeMap<String, List<String>>>;
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct User {
+    pub id: Option<String>,
+    pub username: Option<String>,
+    pub enabled: Option<bool>,
+    pub first_name: Option<String>,
+    pub last_name: Option<String>,
+    pub email: Option<String>,
+    pub email_verified: Option<bool>,
+    pub attributes: Config,
+    pub credentials: List<Credential>,
+    pub required_actions: List<String>,
+    pub realm_roles: List<String>,
+    pub client_roles: ClientRoles,
+    pub groups: List<String>,
+    pub federation_link: Option<String>,
+    pub federated_identities: List<Named>,
+    pub service_account_client_id: Option<String>,
+}
+
+/// A credential. Since Keycloak 8, its parameters are JSON in `secret_data` and `credential_data`.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Credential {
+    #[serde(rename = "type")]
+    pub kind: Option<String>,
+    pub user_label: Option<String>,
+    pub secret_data: Option<Zeroizing<String>>,
+    pub credential_data: Option<String>,
+    pub temporary: Option<bool>,
+    pub value: Option<Zeroizing<String>>,
+    pub hashed_salted_value: Option<Zeroizing<String>>,
+    pub salt: Option<String>,
+    pub hash_iterations: Option<i64>,
+    pub algorithm: Option<String>,
+    pub digits: Option<u8>,
+    pub period: Option<u32>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Group {
+    pub name: String,
+    pub description: Option<String>,
+    pub attributes: Config,
+    pub realm_roles: List<String>,
+    pub client_roles: ClientRoles,
+    pub sub_groups: List<Group>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Roles {
+    pub realm: List<Role>,
+    pub client: Option<BTreeMap<String, List<Role>>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Role {
+    pub name: String,
+    pub composites: Option<Composites>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Composites {
+    pub realm: List<String>,
+    pub client: ClientRoles,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Client {
+    pub client_id: String,
+    pub name: Option<String>,
+    pub enabled: Option<bool>,
+    pub protocol: Option<String>,
+    pub root_url: Option<String>,
+    pub base_url: Option<String>,
+    pub redirect_uris: List<String>,
+    pub client_authenticator_type: Option<String>,
+    pub secret: Option<Zeroizing<String>>,
+    pub public_client: Option<bool>,
+    pub bearer_only: Option<bool>,
+    pub consent_required: Option<bool>,
+    pub standard_flow_enabled: Option<bool>,
+    pub implicit_flow_enabled: Option<bool>,
+    pub direct_access_grants_enabled: Option<bool>,
+    pub service_accounts_enabled: Option<bool>,
+    pub authorization_services_enabled: Option<bool>,
+    pub authorization_settings: Option<Named>,
+    pub full_scope_allowed: Option<bool>,
+    pub attributes: Config,
+    pub authentication_flow_binding_overrides: Config,
+    pub protocol_mappers: List<Mapper>,
+    pub default_client_scopes: Option<List<String>>,
+    pub optional_client_scopes: Option<List<String>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ClientScope {
+    pub name: String,
+    pub description: Option<String>,
+    pub protocol_mappers: List<Mapper>,
+}
+
+/// Roles that a client or a client scope may put in tokens.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ScopeMapping {
+    pub client: Option<String>,
+    pub client_scope: Option<String>,
+    pub roles: List<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Mapper {
+    pub name: String,
+    pub protocol_mapper: String,
+    pub config: Config,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Flow {
+    pub alias: String,
+    pub authentication_executions: List<Execution>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Execution {
+    pub authenticator: Option<String>,
+    pub flow_alias: Option<String>,
+    pub requirement: String,
+}
+
+/// Attributes or settings. A value is a string or a list of strings; handwritten files also have other JSON types.
+#[derive(Default, Deserialize)]
+#[serde(transparent)]
+pub struct Config(Option<BTreeMap<String, Value>>);
+
+impl Config {
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().flatten().map(|(name, _)| name.as_str())
+    }
+
+    fn raw(&self, name: &str) -> &[Value] {
+        match self.0.as_ref().and_then(|map| map.get(name)) {
+            Some(Value::Array(values)) => values,
+            Some(value) => std::slice::from_ref(value),
+            None => &[],
+        }
+    }
+
+    /// The first value, if it is a string that is not empty.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.raw(name).first()?.as_str().filter(|text| !text.is_empty())
+    }
+
+    /// All values that are not empty, as strings.
+    pub fn all(&self, name: &str) -> Vec<String> {
+        let text = |value: &Value| match value {
+            Value::String(text) => filled(Some(text)).map(str::to_owned),
+            Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+            _ => None,
+        };
+        self.raw(name).iter().filter_map(text).collect()
+    }
+
+    pub fn flag(&self, name: &str) -> Option<bool> {
+        self.all(name).first().map(|text| text.eq_ignore_ascii_case("true"))
+    }
+
+    pub fn is_on(&self, name: &str) -> bool {
+        self.flag(name) == Some(true)
+    }
+
+    pub fn number(&self, name: &str) -> Option<i64> {
+        self.all(name).first()?.parse().ok()
+    }
+}
+
+/// The text, unless it is blank.
+pub fn filled(text: Option<&String>) -> Option<&str> {
+    text.map(String::as_str).filter(|text| !text.trim().is_empty())
+}
+
+/// Whether a secret was masked in the export, or refers to a vault or an environment variable.
+pub fn is_placeholder(secret: &str) -> bool {
+    secret.bytes().all(|byte| byte == b'*') || secret.starts_with("${") && secret.ends_with('}')
+}
+
+/// A list of at most [`MAX_USERS`] entries. `null` is an empty list.
+pub struct List<T>(pub Vec<T>);
+
+impl<T> Default for List<T> {
+    fn default() -> Self {
+        List(Vec::new())
+    }
+}
+
+impl<T> Deref for List<T> {
+    type Target = [T];
+
+    fn deref(&self) -> &[T] {
+        &self.0
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(ListVisitor(PhantomData))
+    }
+}
+
+struct ListVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
+    type Value = List<T>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a list")
+    }
+
+    fn visit_unit<E: Error>(self) -> Result<List<T>, E> {
+        Ok(List::default())
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut entries: A) -> Result<List<T>, A::Error> {
+        let mut list = Vec::new();
+        while let Some(entry) = entries.next_element()? {
+            if list.len() == MAX_USERS {
+                return Err(A::Error::custom(TOO_MANY));
+            }
+            list.push(entry);
+        }
+        list.shrink_to_fit();
+        Ok(List(list))
+    }
+}
