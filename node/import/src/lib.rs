@@ -6,6 +6,7 @@
 mod collect;
 pub mod csv;
 pub mod htpasswd;
+pub mod keycloak;
 pub mod ldif;
 mod sniff;
 pub mod text;
