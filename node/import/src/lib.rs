@@ -3,6 +3,9 @@
 //! Each source has a module with a function `read`. Readers perform no I/O. They check the format of a file; the node
 //! checks names, hashes and conflicts with existing data.
 
+pub mod authelia;
+pub mod pocket_id;
+mod representable;
 pub mod text;
 
 use symbolon_api::import::{Note, Records};

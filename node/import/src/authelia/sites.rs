@@ -1,0 +1,164 @@
+//! Converts `access_control` to one forward auth app for each domain that its rules name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, json};
+use symbolon_api::import::{ImportedApp, Note};
+
+use super::access::{Access, Policy, Rule};
+use super::field::Field;
+use super::{Config, MAX_APPS, Reader};
+
+const MAX_PUBLIC_PATHS: usize = 24;
+const MAX_PUBLIC_PATH_BYTES: usize = 64;
+
+/// A rule with the domains to which it applies.
+struct SiteRule<'a> {
+    rule: Rule<'a>,
+    /// Host names and wildcards, in lower case.
+    domains: Vec<String>,
+    /// The same rule with a further condition, for hosts that `domain_regex`, `{user}` or `{group}` may match, and the
+    /// suffixes of those hosts.
+    pattern: Option<(Rule<'a>, Vec<String>)>,
+    /// The equivalent public paths, if the rule only exempts paths from sign-in.
+    public_paths: Option<Vec<String>>,
+}
+
+impl<'a> SiteRule<'a> {
+    fn read(field: Field<'a>) -> Result<Self, Note> {
+        let rule = Rule::read(field, None)?;
+        let (mut domains, mut suffixes) = (Vec::new(), Vec::new());
+        for domain in field.get("domain")?.texts()?.into_iter().map(str::to_lowercase) {
+            // `$NAME` is a variable of the expand-env filter.
+            if domain.contains('$') {
+                return Err(field.get("domain")?.error(super::template::UNEXPANDED));
+            }
+            match domain.strip_prefix("{user}").or(domain.strip_prefix("{group}")) {
+                Some(suffix) => suffixes.push(suffix.to_owned()),
+                None => domains.push(domain),
+            }
+        }
+        let has_regex = !field.get("domain_regex")?.items().is_empty();
+        suffixes.extend(has_regex.then(String::new));
+        if domains.is_empty() && suffixes.is_empty() {
+            return Err(field.get("domain")?.error("is missing"));
+        }
+        let mut conditional = Rule::read(field, None)?;
+        conditional.conditions.insert(0, if has_regex { "domain_regex" } else { "domain" });
+        let mut public_paths = None;
+        if rule.policy == Policy::Bypass
+            && rule.conditions == ["resources"]
+            && field.get("subject")?.items().is_empty()
+        {
+            let resources = field.get("resources")?.texts()?.into_iter().map(paths);
+            public_paths = resources.collect::<Option<Vec<_>>>().map(|paths| paths.concat());
+        }
+        let public_paths = public_paths.filter(|paths| paths.len() <= MAX_PUBLIC_PATHS);
+        Ok(SiteRule {
+            rule,
+            domains,
+            pattern: (!suffixes.is_empty()).then_some((conditional, suffixes)),
+            public_paths,
+        })
+    }
+
+    /// Whether the rule applies to a host, or to every host of a wildcard.
+    fn covers(&self, site: &str) -> bool {
+        let covers = |domain: &String| domain == site || domain.starts_with("*.") && site.ends_with(&domain[1..]);
+        self.domains.iter().any(covers)
+    }
+}
+
+impl Reader {
+    pub(super) fn read_sites(&mut self, config: &Config<'_>) -> Result<(), Note> {
+        let (list, default) =
+            (config.get(&["access_control", "rules"])?, config.get(&["access_control", "default_policy"])?);
+        let default_policy = Policy::read(default, Some(Policy::Deny))?;
+        if default_policy != Policy::Deny {
+            let problem =
+                "the default policy does not apply to domains that no rule names: add an app for each of them";
+            self.note(default.location(), problem);
+        }
+        let (mut rules, mut sites, mut count) = (Vec::new(), BTreeMap::new(), 0);
+        for field in list.items() {
+            let Some(rule) = self.check(SiteRule::read(field)) else { continue };
+            count += rule.domains.len() + rule.pattern.as_ref().map_or(0, |(_, suffixes)| suffixes.len());
+            if count > MAX_APPS {
+                return Err(list.error(&format!("names more than {MAX_APPS} domains")));
+            }
+            for domain in &rule.domains {
+                sites.entry(domain.clone()).or_insert_with(|| field.location_of(domain));
+            }
+            if rule.pattern.is_some() {
+                let problem =
+                    "domains that match domain_regex, {user} or {group} are not imported: add an app for each";
+                self.note(field.location(), problem);
+            }
+            rules.push(rule);
+        }
+        let mut ids: BTreeSet<String> = self.source.records.apps.iter().map(|app| app.client_id.clone()).collect();
+        for (site, location) in sites {
+            let (applicable, public_paths) = applicable(&rules, &site);
+            if applicable.first().is_some_and(|rule| rule.is_final() && rule.policy == Policy::Bypass) {
+                self.note(
+                    location,
+                    "the domain needs no sign-in, so it gets no app: remove forward auth from it in the proxy",
+                );
+                continue;
+            }
+            let mut client_id = site.replacen("*.", "wildcard.", 1);
+            while !ids.insert(client_id.clone()) {
+                client_id.push_str("-site");
+            }
+            let mut profile = Map::new();
+            profile.insert("client_name".into(), json!(site));
+            profile.insert("protect".into(), json!(true));
+            profile.insert("origins".into(), json!([format!("https://{site}")]));
+            if !public_paths.is_empty() {
+                profile.insert("public_paths".into(), json!(public_paths));
+            }
+            let app = ImportedApp { location, client_id, profile, ..Default::default() };
+            self.add_app(app, &Access::of(&applicable, default_policy));
+        }
+        Ok(())
+    }
+}
+
+/// The rules that may apply to a site, apart from the leading ones that become its public paths.
+fn applicable<'r, 'a>(rules: &'r [SiteRule<'a>], site: &str) -> (Vec<&'r Rule<'a>>, BTreeSet<&'r String>) {
+    let (mut applicable, mut public_paths) = (Vec::new(), BTreeSet::new());
+    for rule in rules {
+        match (&rule.public_paths, &rule.pattern) {
+            (Some(paths), _)
+                if rule.covers(site)
+                    && applicable.is_empty()
+                    && public_paths.len() + paths.len() <= MAX_PUBLIC_PATHS =>
+            {
+                public_paths.extend(paths);
+            }
+            _ if rule.covers(site) => applicable.push(&rule.rule),
+            (_, Some((conditional, suffixes))) if suffixes.iter().any(|suffix| site.ends_with(suffix)) => {
+                applicable.push(conditional);
+            }
+            _ => {}
+        }
+    }
+    (applicable, public_paths)
+}
+
+/// The public paths that match the same requests as a regular expression. Authelia matches the path with its query,
+/// so `^/health$` has no equivalent: a public path allows any query.
+fn paths(expression: &str) -> Option<Vec<String>> {
+    let rest = expression.strip_prefix('^')?;
+    let forms: [(&str, &[&str]); 5] =
+        [("([/?].*)?$", &["", "/"]), (r"(\?.*)?$", &[""]), ("/.*$", &["/"]), ("/.*", &["/"]), ("/", &["/"])];
+    let (literal, endings) =
+        forms.into_iter().find_map(|(form, endings)| Some((rest.strip_suffix(form)?, endings)))?;
+    let is_plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-_~@".contains(&byte));
+    let path = literal.replace(r"\.", ".");
+    let is_segment = |segment: &str| !matches!(segment, "" | "." | ".symbolon") && !segment.contains("..");
+    let is_valid = literal.split(r"\.").all(is_plain)
+        && path.len() < MAX_PUBLIC_PATH_BYTES
+        && path.strip_prefix('/')?.split('/').all(is_segment);
+    is_valid.then(|| endings.iter().map(|ending| format!("{path}{ending}")).collect())
+}

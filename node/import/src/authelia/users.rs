@@ -1,0 +1,191 @@
+//! Converts the users file, and the extra attributes that claims policies send to apps.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value};
+use symbolon_api::import::{ImportedUser, Note};
+use zeroize::Zeroizing;
+
+use super::clients::oidc;
+use super::field::Field;
+use super::{Config, Reader};
+use crate::MAX_USERS;
+use crate::representable::{MAX_CLAIMS, check_claim, quoted};
+
+/// The keys that are also fields of a profile.
+#[rustfmt::skip]
+const PROFILE_KEYS: [&str; 13] = [
+    "birthdate", "email", "family_name", "gender", "given_name", "locale", "middle_name", "nickname", "phone_number",
+    "picture", "profile", "website", "zoneinfo",
+];
+const OTHER_KEYS: [&str; 7] =
+    ["address", "disabled", "displayname", "extra", "groups", "password", "phone_extension"];
+const ADDRESS_KEYS: [&str; 5] = ["country", "locality", "postal_code", "region", "street_address"];
+
+/// The extra attribute from which a custom claim gets its value.
+pub struct Attribute<'a> {
+    name: &'a str,
+    value_type: &'a str,
+}
+
+/// The attribute of each custom claim.
+pub type Claims<'a> = BTreeMap<&'a str, Attribute<'a>>;
+
+/// A password or client secret.
+#[derive(Default)]
+pub struct Secret {
+    pub plain: Option<Zeroizing<String>>,
+    pub hash: Option<Zeroizing<String>>,
+}
+
+impl Secret {
+    /// Reads one of Authelia's digests, two of which are not hashes.
+    pub fn from_digest(field: Field<'_>) -> Result<Secret, Note> {
+        let digest = field.text()?.trim_end_matches(['\r', '\n']);
+        let plain = if let Some(encoded) = digest.strip_prefix("$base64$") {
+            let bytes = data_encoding::BASE64_NOPAD.decode(encoded.replace('.', "+").as_bytes()).ok();
+            Some(
+                bytes
+                    .and_then(|bytes| String::from_utf8(bytes).ok())
+                    .ok_or_else(|| field.error("is not valid base64"))?,
+            )
+        } else {
+            digest.strip_prefix("$plaintext$").map(str::to_owned)
+        };
+        let hash = (plain.is_none() && !digest.is_empty()).then(|| digest.to_owned().into());
+        Ok(Secret { plain: plain.filter(|plain| !plain.is_empty()).map(Zeroizing::new), hash })
+    }
+}
+
+impl Reader {
+    /// The custom claims that come from extra attributes. The others are noted.
+    pub(super) fn custom_claims<'a>(&mut self, config: &Config<'a>) -> Result<Claims<'a>, Note> {
+        let attributes = config.get(&["authentication_backend", "file", "extra_attributes"])?;
+        let mut claims = Claims::new();
+        for policy in config.get(&oidc("claims_policies"))?.entries()? {
+            for claim in policy.get("custom_claims")?.entries()? {
+                let or = |text: &'a str, default: &'a str| if text.is_empty() { default } else { text };
+                let name = or(claim.get("name")?.text()?, claim.key());
+                let attribute = or(claim.get("attribute")?.text()?, claim.key());
+                let definition = attributes.get(attribute)?;
+                let outcome = if !definition.is_set() {
+                    "is not imported, because its value is not an extra attribute of the users file"
+                } else if claims.get(name).is_some_and(|other| other.name != attribute) {
+                    "has a different attribute in another policy: all apps receive that one"
+                } else if !claims.contains_key(name) && claims.len() == MAX_CLAIMS {
+                    "is not imported, because there are too many custom claims"
+                } else {
+                    claims.insert(
+                        name,
+                        Attribute { name: attribute, value_type: definition.get("value_type")?.text()? },
+                    );
+                    "is sent to every app that has the scope profile, and not with a scope of its own"
+                };
+                self.note(claim.location(), format!("the claim {} {outcome}", quoted(name)));
+            }
+        }
+        Ok(claims)
+    }
+
+    pub(super) fn read_users(&mut self, users: Field<'_>, claims: &Claims<'_>) -> Result<(), Note> {
+        let entries = users.entries()?;
+        if self.users.len() + entries.len() > MAX_USERS {
+            return Err(users.error(&format!("has more than {MAX_USERS} entries, which is the limit of one import")));
+        }
+        self.each(entries, |reader, entry| reader.read_user(entry, claims));
+        Ok(())
+    }
+
+    fn read_user(&mut self, entry: Field<'_>, claims: &Claims<'_>) -> Result<(), Note> {
+        let (name, location) = (entry.key(), entry.location_of(entry.key()));
+        if !entry.is_set() {
+            return Err(entry.error("has no fields: check the indentation"));
+        }
+        if self.users.contains_key(name) {
+            return Err(entry.error("is also in another users file: remove one"));
+        }
+        let Secret { plain, hash } = Secret::from_digest(entry.get("password")?)?;
+        let mut profile = profile(entry)?;
+        let custom = self.extra_claims(entry.get("extra")?, claims, &location)?;
+        if !custom.is_empty() {
+            profile.insert("claims".into(), custom.into());
+        }
+        for key in entry.entries()?.into_iter().map(Field::key) {
+            if !PROFILE_KEYS.contains(&key) && !OTHER_KEYS.contains(&key) {
+                self.note(&location, format!("the unknown key {} is ignored", quoted(key)));
+            }
+        }
+        let groups = entry.get("groups")?.texts()?;
+        groups.iter().for_each(|group| self.add_group(group, &location));
+        let user = ImportedUser {
+            name: name.into(),
+            groups: groups.into_iter().map(str::to_owned).collect(),
+            disabled: entry.get("disabled")?.flag()?,
+            password: plain,
+            password_hash: hash,
+            location,
+            profile,
+            ..Default::default()
+        };
+        self.users.insert(name.into(), self.source.records.users.len());
+        self.source.records.users.push(user);
+        Ok(())
+    }
+
+    fn extra_claims(&mut self, extra: Field<'_>, claims: &Claims<'_>, at: &str) -> Result<Map<String, Value>, Note> {
+        let mut values = Map::new();
+        for field in extra.entries()?.into_iter().filter(|field| field.is_set()) {
+            let mut named = claims.iter().filter(|(_, attribute)| attribute.name == field.key()).peekable();
+            if named.peek().is_none() {
+                let key = quoted(field.key());
+                self.note(at, format!("the extra attribute {key} is not imported, because no claims policy uses it"));
+            }
+            for (name, attribute) in named {
+                let value = match attribute.value_type {
+                    _ if field.is_list() => field.texts()?.into(),
+                    "boolean" => field.flag()?.into(),
+                    "integer" => Value::Number(field.text()?.parse().map_err(|_| field.error("must be a number"))?),
+                    _ => field.text()?.into(),
+                };
+                match check_claim(name, &value) {
+                    Ok(()) => drop(values.insert((*name).into(), value)),
+                    Err(problem) => self.note(at, problem),
+                }
+            }
+        }
+        Ok(values)
+    }
+}
+
+fn profile(entry: Field<'_>) -> Result<Map<String, Value>, Note> {
+    let mut profile = texts(entry, &PROFILE_KEYS)?;
+    let name = entry.get("displayname")?.text()?.trim();
+    if !name.is_empty() {
+        profile.insert("name".into(), name.into());
+    }
+    // Authelia reports every address as verified, and sends password reset links to it.
+    if profile.contains_key("email") {
+        profile.insert("email_verified".into(), true.into());
+    }
+    let extension = entry.get("phone_extension")?.text()?;
+    if let Some(Value::String(number)) = profile.get_mut("phone_number").filter(|_| !extension.is_empty()) {
+        number.extend([";ext=", extension]);
+    }
+    let address = texts(entry.get("address")?, &ADDRESS_KEYS)?;
+    if !address.is_empty() {
+        profile.insert("address".into(), address.into());
+    }
+    Ok(profile)
+}
+
+/// The nonempty values of these keys.
+fn texts(mapping: Field<'_>, keys: &[&'static str]) -> Result<Map<String, Value>, Note> {
+    let mut texts = Map::new();
+    for key in keys {
+        let text = mapping.get(key)?.text()?.trim();
+        if !text.is_empty() {
+            texts.insert((*key).into(), text.into());
+        }
+    }
+    Ok(texts)
+}
