@@ -147,6 +147,10 @@ fn mapped_group_is_joined_and_skipped_group_closes_its_app() {
     assert_eq!(codes(&report, "shop"), ["app_admits_nobody"]);
     assert_eq!(view(&cluster).may_use("eva", "wiki"), Ok(()));
     assert_eq!(view(&cluster).may_use("eva", "shop"), Err(DenialReason::InNoGroup([].into())));
+
+    cluster.ask(0, DeleteGroup { name: "staff".into() }).expect("it exists");
+    let namesake = with(import(&["staff"], Vec::new(), Vec::new()), |options| options.source = "ldif".into());
+    assert_eq!(codes(&plan(&cluster, &namesake), "staff"), ["group_opens_app"]);
 }
 
 #[test]

@@ -1,12 +1,14 @@
 //! Imports scopes and groups, and resolves the groups that users and apps name.
 
+use std::collections::BTreeMap;
+
 use serde_json::json;
 
 use super::{Consequence, GroupRecord, Pass, Problem, check_same_mapping, taken};
 use crate::admin::merged;
 use crate::ask::Change;
 use crate::state::text::check_name;
-use crate::state::{Group, ImportMarker, Member, Membership, Namespace, Plain, Scope};
+use crate::state::{AppRule, Client, Group, ImportMarker, Member, Membership, Namespace, Plain, Scope, View};
 
 /// The kind of a group's marker.
 pub(super) const KIND: &str = "group";
@@ -23,6 +25,19 @@ pub(super) enum Target {
     Deleted(String),
     /// No group: it is skipped, or its record has an error.
     None,
+}
+
+/// The IDs of the apps whose rules name each group. A rule can name a group that does not exist.
+type AppsByGroup<'a> = BTreeMap<&'a str, Vec<String>>;
+
+fn apps_by_group(state: &View) -> AppsByGroup<'_> {
+    let mut apps = AppsByGroup::new();
+    for (id, rule) in state.all::<AppRule>("").filter(|(id, _)| state.get::<Client>(id).is_some()) {
+        for group in rule.groups.iter().flatten() {
+            apps.entry(group.as_str()).or_default().push(id.to_string());
+        }
+    }
+    apps
 }
 
 impl<'a> Pass<'a> {
@@ -49,8 +64,12 @@ impl<'a> Pass<'a> {
     }
 
     pub(super) fn add_groups(&mut self, groups: &'a [GroupRecord]) {
+        if groups.is_empty() {
+            return;
+        }
+        let named_by = apps_by_group(self.on.state);
         for group in groups {
-            let outcome = self.add_group(group);
+            let outcome = self.add_group(group, &named_by);
             if outcome.is_err() {
                 self.groups.insert(&group.name, Target::None);
             }
@@ -65,7 +84,7 @@ impl<'a> Pass<'a> {
         self.changes.extend(stale.map(|id| Change::remove::<Membership>(id)));
     }
 
-    fn add_group(&mut self, record: &'a GroupRecord) -> Result<(), Problem> {
+    fn add_group(&mut self, record: &'a GroupRecord, named_by: &AppsByGroup<'_>) -> Result<(), Problem> {
         let (state, options, name) = (self.on.state, self.options, record.name.as_str());
         if options.groups.skip.contains(name) {
             self.report.groups.skipped += 1;
@@ -88,6 +107,8 @@ impl<'a> Pass<'a> {
         } else {
             self.create_group(key, group)?;
             self.report.groups.created += 1;
+            let apps = named_by.get(key).into_iter().flatten();
+            self.notify(&record.location, key, apps.map(|id| Consequence::GroupOpensApp(id.clone())).collect());
         }
         self.groups.insert(name, Target::Group(key.to_owned()));
         self.mark(KIND, name, &ImportMarker { key: Some(key.to_owned()), ..ImportMarker::default() })

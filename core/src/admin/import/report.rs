@@ -89,6 +89,8 @@ pub enum Consequence {
     RoleNotAdmitted(String),
     #[error("the existing group keeps its description and claims")]
     GroupFieldsIgnored,
+    #[error("its members get access to the existing app {0:?}, whose access rule names this group")]
+    GroupOpensApp(String),
     #[error("already imported, and receives its denials and subject identifiers for the new apps")]
     NewAppsAdded,
     #[error("admits no one until you run `symbolon app set ID for=GROUP`")]
@@ -114,6 +116,7 @@ impl Consequence {
             Consequence::GroupDeleted(_) => "group_deleted",
             Consequence::RoleNotAdmitted(_) => "role_not_admitted",
             Consequence::GroupFieldsIgnored => "group_fields_ignored",
+            Consequence::GroupOpensApp(_) => "group_opens_app",
             Consequence::NewAppsAdded => "new_apps_added",
             Consequence::AppAdmitsNobody => "app_admits_nobody",
             Consequence::SecretLost(_) => "secret_lost",
