@@ -57,6 +57,8 @@ mod hostile;
 mod hosts;
 mod http;
 mod identity;
+mod import;
+mod imported_hashes;
 mod init;
 mod invitation_links;
 mod invited;

@@ -31,6 +31,9 @@ impl Capability {
     /// The node reserves the new names of renamed users and groups.
     pub const RENAMES: Capability = Capability(9);
 
+    /// The node reads the former subjects, TOTP keys and passkey user handles of imported users.
+    pub const IMPORTED_IDENTITIES: Capability = Capability(19);
+
     /// The node accepts reusable invitations, and revokes them when a backup is accepted.
     pub const USER_INVITATIONS: Capability = Capability(10);
 
@@ -52,6 +55,9 @@ impl Capability {
     /// The node evaluates HBAC rules, and never treats a Kerberos session as a fresh sign-in.
     pub const KERBEROS: Capability = Capability(17);
 
+    /// The node verifies imported hashes of passwords and client secrets.
+    pub const IMPORTED_HASHES: Capability = Capability(18);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -68,6 +74,8 @@ impl Capability {
         Self::SAML,
         Self::MCP,
         Self::KERBEROS,
+        Self::IMPORTED_HASHES,
+        Self::IMPORTED_IDENTITIES,
     ];
 }
 

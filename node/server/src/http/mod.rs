@@ -56,6 +56,7 @@ use crate::settings::LiveSettings;
 use crate::setup::branding::Branding;
 use crate::telemetry::{Meters, Route};
 
+pub use admin::import_batches::split_import;
 pub use error::ApiError;
 pub use operator::JUST_BEGUN;
 pub use setup::SetupResponder;
@@ -80,6 +81,7 @@ struct App {
     registrations: limit::Limiter<IpAddr>,
     joining: limit::Limiter<IpAddr>,
     guesses: Arc<guesses::Guesses>,
+    secret_checks: oauth::imported_secrets::SecretChecks,
     rechecks: login::recheck::Rechecks,
     mailer: Mailer,
     reminders: forgot::Reminders,
@@ -190,6 +192,7 @@ impl Responder {
             registrations: limit::Limiter::new(register::BURST, key),
             joining: limit::Limiter::new(join::BURST, key),
             guesses: Arc::new(guesses::Guesses::new(key)),
+            secret_checks: oauth::imported_secrets::SecretChecks::new(key),
             callers,
             devices: device::Devices::new(key),
             checks: apps::forward_auth::Checks::new(key),
