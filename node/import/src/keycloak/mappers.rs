@@ -113,7 +113,9 @@ impl<'a> Mappings<'a> {
         let attribute = config.get("user.attribute").unwrap_or_default();
         let targets = ["id.token.claim", "access.token.claim", "userinfo.token.claim"];
         let source = match kind {
-            _ if BUILT_IN_MAPPERS.contains(&kind) => return Ok(()),
+            _ if BUILT_IN_MAPPERS.contains(&kind) || kind.starts_with("saml-") || kind.starts_with("docker-") => {
+                return Ok(());
+            }
             _ if kind.contains("pairwise") || claim == "sub" && !is_attribute => {
                 app.has_unknown_subjects = true;
                 return Err("it computes the sub claim");

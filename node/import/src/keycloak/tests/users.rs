@@ -1,0 +1,224 @@
+//! Tests of users, credentials, groups and roles.
+
+use serde_json::{Value, json};
+use symbolon_api::import::ImportedUser;
+
+use super::{has_note, realm, with};
+
+fn credential(kind: &str, secret: &Value, data: &Value) -> Value {
+    json!({ "type": kind, "secretData": secret.to_string(), "credentialData": data.to_string() })
+}
+
+fn password(data: &Value) -> Value {
+    credential("password", &json!({ "value": "aGFzaA==", "salt": "c2FsdA==" }), data)
+}
+
+fn otp(secret: &str, data: &Value) -> Value {
+    credential("otp", &json!({ "value": secret }), data)
+}
+
+fn key(kind: &str) -> Value {
+    credential(kind, &json!({}), &json!({ "credentialId": "+/8=", "credentialPublicKey": "-_8" }))
+}
+
+fn ada(fields: &Value) -> Value {
+    let credentials = [json!({ "type": "password", "value": "secret" })];
+    with(json!({ "id": "id-1", "username": "ada", "enabled": true, "credentials": credentials }), fields)
+}
+
+fn user(fields: &Value, settings: &Value) -> ImportedUser {
+    realm(&with(json!({ "users": [ada(fields)] }), settings)).records.users.remove(0)
+}
+
+fn with_factors(factors: &[Value]) -> Value {
+    json!({ "credentials": ([&[json!({ "type": "password", "value": "secret" })], factors].concat()) })
+}
+
+#[test]
+fn password_hashes_become_phc_strings() {
+    let argon2 = json!({ "memory": ["7168"], "type": ["id"], "version": ["1.3"], "parallelism": ["1"] });
+    let old = json!({ "type": "password", "hashedSaltedValue": "aGFzaA==", "salt": "c2FsdA==", "hashIterations": 9 });
+    let cases = [
+        (
+            password(&json!({ "algorithm": "argon2", "hashIterations": 5, "additionalParameters": argon2 })),
+            Some("$argon2id$v=19$m=7168,t=5,p=1$c2FsdA$aGFzaA"),
+        ),
+        (
+            password(&json!({ "algorithm": "pbkdf2-sha512", "hashIterations": 7 })),
+            Some("$pbkdf2-sha512$i=7,l=4$c2FsdA$aGFzaA"),
+        ),
+        (old, Some("$pbkdf2$i=9,l=4$c2FsdA$aGFzaA")),
+        (
+            credential("password", &json!({ "value": "$2a$04$x" }), &json!({ "algorithm": "bcrypt" })),
+            Some("$2a$04$x"),
+        ),
+        (password(&json!({ "algorithm": "md5", "hashIterations": 1 })), None),
+        (json!({ "type": "password", "secretData": "{" }), None),
+        (json!({ "type": "password", "value": "**********" }), None),
+    ];
+    for (credential, hash) in cases {
+        let user = user(&json!({ "credentials": [credential] }), &json!({}));
+        assert_eq!(user.password_hash.as_deref().map(String::as_str), hash);
+        assert!(user.password.is_none() && user.needs_link.is_some() == hash.is_none());
+    }
+}
+
+#[test]
+fn the_first_totp_device_is_imported_with_its_parameters() {
+    let chosen = json!({ "subType": "totp", "digits": 8, "period": 60, "algorithm": "HmacSHA256" });
+    let cases = [
+        (vec![otp("abcde", &chosen), otp("other", &chosen)], ("SHA256", 8, 60)),
+        (vec![otp("x", &json!({ "subType": "hotp" })), otp("abcde", &json!({}))], ("SHA512", 6, 30)),
+        (vec![otp("mfrggzdf", &json!({ "secretEncoding": "BASE32" }))], ("SHA512", 6, 30)),
+        (vec![json!({ "type": "totp", "hashedSaltedValue": "abcde", "algorithm": "HmacSHA1" })], ("SHA1", 6, 30)),
+    ];
+    for (devices, parameters) in cases {
+        let user = user(&with_factors(&devices), &json!({ "otpPolicyAlgorithm": "HmacSHA512" }));
+        let totp = user.totp.unwrap();
+        assert_eq!((totp.secret.as_str(), (&*totp.algorithm, totp.digits, totp.period)), ("MFRGGZDF", parameters));
+        assert_eq!(user.needs_link, None);
+    }
+}
+
+#[test]
+fn passkeys_keep_their_handle_purpose_and_relying_party() {
+    let keys = with_factors(&[key("webauthn"), key("webauthn-passwordless")]);
+    let user = user(&keys, &json!({ "webAuthnPolicyRpId": "example.org", "webAuthnPolicyPasswordlessRpId": "" }));
+    let [second, first] = user.passkeys.as_slice() else { panic!("two passkeys") };
+    assert_eq!([&second.credential_id, &second.public_key, &second.user_handle], ["-_8", "-_8", "aWQtMQ"]);
+    assert_eq!((second.second_factor, second.rp_id.as_deref()), (true, Some("example.org")));
+    assert_eq!((first.second_factor, first.rp_id.as_deref()), (false, None));
+}
+
+#[test]
+fn an_account_that_would_become_weaker_needs_a_link() {
+    let actions = |name: &str| json!({ "requiredActions": [name] });
+    let totp = with_factors(&[otp("abcde", &json!({}))]);
+    let cases = [
+        (json!({}), false),
+        (actions("UPDATE_PROFILE"), false),
+        (actions("UPDATE_PASSWORD"), true),
+        (actions("CONFIGURE_TOTP"), true),
+        (with(totp.clone(), &actions("CONFIGURE_TOTP")), false),
+        (with(totp, &actions("UPDATE_PASSWORD")), true),
+        (actions("webauthn-register"), true),
+        (actions("VERIFY_EMAIL"), true),
+        (actions("approval"), true),
+        (json!({ "credentials": [{ "type": "password", "value": "secret", "temporary": true }] }), true),
+        (with_factors(&[otp("abcde", &json!({ "subType": "hotp" }))]), true),
+        (with_factors(&[json!({ "type": "sms" })]), true),
+        (with_factors(&[json!({ "type": "webauthn" })]), true),
+        (with_factors(&[json!({ "type": "recovery-authn-codes" }), key("webauthn")]), false),
+        (json!({ "credentials": [key("webauthn")] }), true),
+        (json!({ "federationLink": "ldap" }), true),
+    ];
+    for (fields, needs_link) in cases {
+        let user = user(&fields, &json!({}));
+        assert_eq!((user.needs_link.is_some(), user.password.is_none()), (needs_link, needs_link), "{fields}");
+    }
+    for is_verified in [false, true] {
+        let user = user(&json!({ "emailVerified": is_verified }), &json!({ "verifyEmail": true }));
+        assert_eq!(user.needs_link.is_none(), is_verified);
+    }
+}
+
+#[test]
+fn a_passwordless_realm_imports_no_passwords() {
+    let steps = [json!({ "authenticator": "webauthn-authenticator-passwordless", "requirement": "REQUIRED" })];
+    let flows = json!({ "browserFlow": "keys", "authenticationFlows": [{ "alias": "keys", "authenticationExecutions": steps }] });
+    let user = user(&with_factors(&[key("webauthn-passwordless")]), &flows);
+    assert!(user.password.is_none() && user.needs_link.is_none());
+}
+
+#[test]
+fn disabled_federated_and_service_accounts_cannot_sign_in() {
+    let source = realm(&json!({
+        "users": [
+            { "username": "off", "enabled": false },
+            { "username": "unset" },
+            { "username": "service-account-wiki", "enabled": true, "serviceAccountClientId": "wiki" },
+        ],
+        "federatedUsers": [{ "id": "f:1:eva" }],
+    }));
+    let [off, unset, eva] = source.records.users.as_slice() else { panic!("three users") };
+    assert!(off.disabled && unset.disabled && !eva.disabled && eva.needs_link.is_some());
+    assert_eq!((&*eva.name, eva.sub.as_deref()), ("eva", Some("f:1:eva")));
+}
+
+#[test]
+fn subgroups_inherit_from_their_ancestors_and_never_merge() {
+    let administrator = json!({ "realm-management": ["realm-admin"] });
+    let mut export = json!({
+        "groups": [
+            { "name": "it", "clientRoles": administrator, "subGroups": [{ "name": "leads" }, { "name": "desk" }] },
+            { "name": "sales", "subGroups": [{ "name": "Leads" }] },
+        ],
+        "users": [ada(&json!({ "groups": ["/it/leads", "it/desk"] })), ada(&json!({ "groups": ["/sales/Leads"] }))],
+    });
+    let members = |export: &Value| {
+        json!(Vec::from_iter(realm(export).records.users.into_iter().map(|user| (user.groups, user.administrator))))
+    };
+    assert_eq!(members(&export), json!([[["/it/leads", "desk", "it"], true], [["/sales/Leads", "sales"], false]]));
+
+    let config = json!({ "claim.name": "groups", "full.path": "true" });
+    let mapper = json!({ "protocolMapper": "oidc-group-membership-mapper", "config": config });
+    export["clients"] = json!([{ "clientId": "wiki", "protocolMappers": [mapper] }]);
+    assert_eq!(members(&export)[0][0], json!(["/it", "/it/desk", "/it/leads"]));
+}
+
+#[test]
+fn composite_roles_are_expanded_and_only_full_control_makes_an_administrator() {
+    let roles = json!({ "roles": {
+        "realm": [
+            { "name": "a", "composites": { "realm": ["b"] } },
+            { "name": "b", "composites": { "realm": ["a"], "client": { "wiki": ["edit"], "realm-management": ["view-users"] } } },
+            { "name": "boss", "composites": { "client": { "realm-management": ["realm-admin"] } } },
+        ],
+        "client": { "wiki": [{ "name": "edit", "composites": { "client": { "wiki": ["read"] } } }] },
+    } });
+    let member = user(&json!({ "realmRoles": ["a", "admin"] }), &roles);
+    let claims = json!({ "realm_roles": ["a", "admin", "b"], "client_roles": ["wiki:edit", "wiki:read"] });
+    assert_eq!((&member.profile["claims"], member.administrator), (&claims, false));
+    assert!(user(&json!({ "realmRoles": ["boss"] }), &roles).administrator);
+    assert!(user(&json!({ "realmRoles": ["admin"] }), &json!({ "realm": "master" })).administrator);
+}
+
+#[test]
+fn only_mapped_attributes_become_claims() {
+    let mapper = |claim: &str, attribute: &str, more: Value| {
+        let config = with(json!({ "claim.name": claim, "user.attribute": attribute }), &more);
+        json!({ "name": claim, "protocolMapper": "oidc-usermodel-attribute-mapper", "config": config })
+    };
+    let mappers = [
+        mapper("quota", "q", json!({ "jsonType.label": "long" })),
+        mapper("https://example\\.org/teams", "teams", json!({ "multivalued": "true" })),
+        mapper("sub", "username", json!({})),
+        mapper("realm_roles", "teams", json!({})),
+        mapper("nested.claim", "teams", json!({})),
+        json!({ "protocolMapper": "oidc-usermodel-realm-role-mapper", "config": { "claim.name": "roles" } }),
+    ];
+    let attributes =
+        json!({ "q": ["5"], "teams": ["a", "b"], "salary": ["1"], "locale": "de", "street": ["Main 1"] });
+    let fields =
+        json!({ "firstName": "Ada", "lastName": "L", "email": "", "realmRoles": ["r"], "attributes": attributes });
+    let source =
+        realm(&json!({ "users": [ada(&fields)], "clients": [{ "clientId": "wiki", "protocolMappers": mappers }] }));
+    let expected = json!({
+        "name": "Ada L", "given_name": "Ada", "family_name": "L", "locale": "de",
+        "address": { "street_address": "Main 1" },
+        "claims": { "quota": 5, "https://example.org/teams": ["a", "b"], "realm_roles": ["r"], "roles": ["r"] },
+    });
+    assert_eq!(json!(source.records.users[0].profile), expected);
+    assert_eq!(json!(source.records.users[0].app_subjects), json!({ "wiki": "ada" }));
+    assert!(has_note(&source, "attribute salary") && !has_note(&source, "attribute q"));
+}
+
+#[test]
+fn values_beyond_the_limit_of_a_claim_are_reported() {
+    for (count, is_reported) in [(64, false), (65, true)] {
+        let roles = Vec::from_iter((0..count).map(|number| format!("r{number}")));
+        let source = realm(&json!({ "users": [ada(&json!({ "realmRoles": roles }))] }));
+        assert_eq!(source.records.users[0].profile["claims"]["realm_roles"].as_array().unwrap().len(), 64);
+        assert_eq!(has_note(&source, "user ada"), is_reported);
+    }
+}
