@@ -6,6 +6,7 @@
 
 mod forward_auth;
 mod kerberos;
+mod keycloak_export;
 mod keys;
 mod ldap;
 mod mcp;
@@ -56,6 +57,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "origin", check: forward_auth::origin, seeds: forward_auth::origins },
     Target { name: "negotiate", check: kerberos::token, seeds: kerberos::tokens },
     Target { name: "keytab", check: kerberos::keytab, seeds: kerberos::keytabs },
+    Target { name: "keycloak_export", check: keycloak_export::realm, seeds: keycloak_export::realms },
     Target { name: "ldap_request", check: ldap::request, seeds: ldap::requests },
     Target { name: "ldap_dn", check: ldap::dn, seeds: ldap::dns },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
