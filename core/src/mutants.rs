@@ -202,6 +202,7 @@ pub enum Mutant {
     AnyPasskeyIsTwoFactors,
     // Imported identities.
     FormerSubjectIgnored,
+    FormerSubjectInherited,
     ImportedSubReused,
     SharedSubjectServed,
     ImportedAuthenticatorSkipped,

@@ -12,8 +12,8 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, Credential, EmailChange, Enrolments, FactorResets, Group, Member, Membership, Namespace, Origin,
-    Profile, Sub, Subject, UpstreamIdentity, View, name, status,
+    AppPassword, CellId, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group, Member,
+    Membership, Namespace, Origin, Profile, Sub, Subject, UpstreamIdentity, View, name, status,
 };
 use crate::time::Wall;
 
@@ -192,7 +192,13 @@ impl Decision for SetDisabled {
         let Some(user) = on.state.user(&self.name) else {
             return Err(not_found(&self.name).into());
         };
-        let changes = match (user.is_disabled, self.disabled) {
+        if let Some(subject) = on.state.contested_subject(&self.name, user.sub).filter(|_| !self.disabled) {
+            let problem =
+                format!("{subject:?} was also imported for another user: delete the user who must not have it");
+            return Err(Invalid::new("sub", problem).into());
+        }
+        let is_disabled = user.is_disabled && on.state.is_denied(status::USERS, &self.name);
+        let changes = match (is_disabled, self.disabled) {
             (false, false) => Vec::new(),
             (true, true) if !must_repeat_denials(on.state) => Vec::new(),
             // The denial is written even if the user is disabled here already: another node may have enabled them a moment ago.
@@ -201,6 +207,9 @@ impl Decision for SetDisabled {
                 changes.push(Change::deny(status::USERS, &self.name));
                 changes.extend(Change::end_api_tokens_of(&self.name, on.state, on.now.wall));
                 changes
+            }
+            (true, false) if on.state.former_subjects(&self.name, user.sub).is_some() => {
+                vec![Change::Put(CellId::new(status::USERS, &*self.name), status::enabled_with_former_subjects())]
             }
             (true, false) => vec![Change::reinstate(status::USERS, &self.name)],
         };
@@ -245,8 +254,15 @@ impl Decision for DeleteUser {
         ]);
         changes.extend(Change::end_all_of(&self.name, on.state));
         changes.extend(Change::end_api_tokens_of(&self.name, on.state, on.now.wall));
-        if user.is_disabled {
+        let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
+        if has_former_subjects && !mutants::on(Mutant::FormerSubjectInherited) {
+            changes.push(Change::remove::<FormerSubjects>(&self.name));
+        }
+        if user.is_disabled || has_former_subjects {
             changes.push(Change::reinstate(status::USERS, &self.name));
+        }
+        for (subject, owner) in on.state.owners_after_deletion(&self.name) {
+            changes.push(Change::put(subject, &owner)?);
         }
         Ok(((), changes))
     }

@@ -34,6 +34,13 @@ impl<'a> AppIdentity<'a> {
         })
     }
 
+    /// The subject identifier that the app with this ID receives for the user with this key. For an imported user, it
+    /// can differ from [`AppIdentity::sub`].
+    pub fn subject(&self, view: &View, app: &str, user: &str) -> String {
+        let own = view.former_subjects(user, self.sub).and_then(|former| former.by_app.get(app));
+        own.cloned().unwrap_or_else(|| view.public_subject(user, self.sub))
+    }
+
     /// The name under which the app knows the group with this key; `None` if `token_groups` hides the group.
     pub fn group_name(view: &'a View, client: &Client, group: &'a str) -> Option<&'a str> {
         let name = view.name_for_app(Some(client), Namespace::Groups, group);

@@ -20,7 +20,7 @@ use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, MAX_PASSKEYS, Passkey, RecoveryCodes, ResetCounts, Sub,
-    UpstreamIdentity, View,
+    TotpKey, UpstreamIdentity, View,
 };
 use crate::time::Wall;
 use crate::uri;
@@ -288,7 +288,7 @@ pub(super) fn confirm_set_up(
     let set_up = set_up.filter(|set_up| set_up.sub == sub && !on.state.has_expired(set_up.expires, on.now.wall));
     let secret = set_up.ok_or(LoginFault::TooLate)?.secret;
     let code: String = code.chars().filter(char::is_ascii_digit).collect();
-    let used = use_code(on, user, sub, &secret, &code).ok_or(LoginFault::WrongCode)?;
+    let used = use_code(on, user, sub, &TotpKey::native(&secret), &code).ok_or(LoginFault::WrongCode)?;
     Ok((Authenticator { sub, secret, added: on.now.wall, resets: on.state.known_resets(user, sub) }, used))
 }
 
@@ -310,6 +310,7 @@ impl Decision for NewAuthenticator {
         let (app, used) = confirm_set_up(on, user, *sub, &self.hidden, &self.code)?;
         let put = Change::put(user.as_str(), &app)?;
         let mut changes = self.session.and_end_all(on, vec![put, used]);
+        changes.extend(on.state.totp_key_cell(user).map(Change::Remove));
         let has_codes = on.state.recovery_codes(user).is_some_and(|codes| !codes.is_empty());
         let codes = if has_codes { Vec::new() } else { new_codes(on, &self.session, &mut changes)? };
         Ok((codes, changes))
@@ -377,7 +378,8 @@ impl Decision for StopSecondFactor {
         self.session.permit(on)?;
         let user = &self.session.user;
         check_optional(on.state, user, "second_factor")?;
-        let factors = vec![Change::remove::<Authenticator>(user), Change::remove::<RecoveryCodes>(user)];
+        let mut factors = vec![Change::remove::<Authenticator>(user), Change::remove::<RecoveryCodes>(user)];
+        factors.extend(on.state.totp_key_cell(user).map(Change::Remove));
         Ok(((), self.session.and_end_all(on, factors)))
     }
 }
@@ -511,6 +513,8 @@ impl Decision for RemovePasskey {
         };
         let mut changes = self.session.and_end_all(on, Vec::new());
         changes.extend(passkey.cells().map(Change::Remove));
+        let handles = on.state.passkey_handle_cells(&Passkey::id(user, &passkey.credential));
+        changes.extend(handles.into_iter().map(Change::Remove));
         // A user who clears away a passkey for another host name does not mean to turn two-factor authentication off.
         if !on.state.is_usable_passkey(passkey) {
             return Ok(((), changes));

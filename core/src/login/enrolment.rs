@@ -16,7 +16,7 @@ use super::{passkey, sealed};
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Stop};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{Authenticator, Enrolment, Member, Passkey, ResetCounts, Sub};
+use crate::state::{Authenticator, Enrolment, Member, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey};
 
 /// The lifetime of an enrolment ticket, which leaves time to install an authenticator app.
 pub const ENROLMENT_TTL_MS: u64 = 15 * 60 * 1000;
@@ -161,7 +161,8 @@ pub(super) fn record(
 ) -> Result<Option<ResetCounts>, Invalid> {
     let enrolments = on.state.after_enrolment(user, sub).filter(|_| !mutants::on(Mutant::ConcurrentEnrolmentsValid));
     let Some(enrolments) = enrolments else { return Ok(on.state.known_resets(user, sub)) };
-    let former = on.state.factor_cells(user).into_iter().filter(|cell| cell.collection == Passkey::COLLECTION);
+    let removed = [Passkey::COLLECTION, PasskeyHandle::COLLECTION, TotpKey::COLLECTION];
+    let former = on.state.factor_cells(user).into_iter().filter(|cell| removed.contains(&cell.collection));
     changes.extend(former.map(Change::Remove));
     changes.push(Change::put(user, &enrolments)?);
     Ok(Some(enrolments.0.resets))

@@ -15,7 +15,6 @@ use crate::state::{
     Authenticator, Capability, CellId, Client, FormerSubjects, MAX_PASSKEYS, Member, Passkey, PasskeyHandle,
     RecoveryCodes, Sub, SubjectOwner, SubjectUse, TotpAlgorithm, TotpKey, View, parent_domains, status,
 };
-use crate::{codec, config};
 
 /// The maximum length of a passkey's name. Longer names are shortened.
 const NAME_BYTES: usize = 64;
@@ -108,10 +107,6 @@ pub fn subjects(state: &View, user: &str, source: SourceSubjects<'_>) -> Result<
         public: source.sub.filter(|subject| *subject != own).map(str::to_owned),
         by_app: by_app.map(|(client, subject)| (client.clone(), subject.clone())).collect(),
     };
-    // A deletion copies the subjects into a slightly larger value, which must fit as well.
-    if codec::bytes_of(&former).len() > config::MAX_VALUE_BYTES / 2 {
-        return Err(Invalid::new("app_subjects", "the user has too many subjects for individual apps"));
-    }
     let reserved: BTreeSet<String> = former.all().map(SubjectOwner::id).chain([own]).collect();
     let owner = SubjectOwner { sub, user: Some(user.to_owned()), former: None };
     let mut changes = reserved.iter().map(|id| Change::put(id.as_str(), &owner)).collect::<Result<Vec<_>, _>>()?;

@@ -15,7 +15,7 @@ use super::second::{self, Halfway, used};
 use super::session::amr;
 use super::webauthn::{Answer, RelyingParty};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
-use crate::state::{DataKey, Passkey};
+use crate::state::{DataKey, Passkey, View};
 use crate::time::Wall;
 
 /// A challenge may be answered for this long.
@@ -133,15 +133,35 @@ impl Decision for AskForPasskey {
     fn judge(&self, on: &Context<'_>) -> Decided<Value, LoginFault> {
         let ticket = Halfway::read(on, &self.browser).ok();
         let own = ticket.as_ref().map(|halfway| on.state.usable_passkeys(&halfway.user)).unwrap_or_default();
-        let options = json!({
-            "challenge": *challenge(on, Ceremony::SignIn, self.browser.as_bytes())?,
-            "rpId": party(on)?.id,
+        let challenge = challenge(on, Ceremony::SignIn, self.browser.as_bytes())?;
+        let rp_ids = rp_ids(on.state, party(on)?.id, &own);
+        let mut options = json!({
+            "challenge": *challenge,
+            "rpId": rp_ids[0],
             "timeout": CHALLENGE_TTL_MS,
             "allowCredentials": descriptors(&own),
             "userVerification": if ticket.is_some() { "preferred" } else { "required" },
         });
+        // A browser looks for passkeys under one ID at a time, so the page tries these in turn.
+        if rp_ids.len() > 1 {
+            options["rpIds"] = json!(rp_ids);
+        }
         Ok((options, Vec::new()))
     }
+}
+
+/// The relying party IDs of these passkeys, newest first. Without passkeys, all IDs that are in use. Never empty.
+fn rp_ids(state: &View, host: String, passkeys: &[&Passkey]) -> Vec<String> {
+    if passkeys.is_empty() {
+        return state.imported_rp_ids().into_iter().chain([host]).collect();
+    }
+    let mut ids: Vec<String> = Vec::new();
+    for id in passkeys.iter().rev().map(|passkey| state.parent_rp_id(passkey).unwrap_or(&host)) {
+        if !ids.iter().any(|known| known == id) {
+            ids.push(id.to_owned());
+        }
+    }
+    ids
 }
 
 impl Decision for LogInWithPasskey {
@@ -182,9 +202,14 @@ impl LogInWithPasskey {
             Stop::Missing(on.state.newer(thing), refused("it is not registered to an active user"))
         })?;
         let Passkey { owner, sub, is_synced, key, .. } = passkey;
-        let shown = party(on)?.verify_assertion(on.crypto, &self.answer, key).map_err(refused)?;
-        let handle = &self.answer.response.user_handle;
-        if !handle.is_empty() && *handle != sub.0 || on.state.user(owner).is_none_or(|user| user.is_disabled) {
+        let mut party = party(on)?;
+        if let Some(parent) = on.state.parent_rp_id(passkey) {
+            parent.clone_into(&mut party.id);
+        }
+        let shown = party.verify_assertion(on.crypto, &self.answer, key).map_err(refused)?;
+        let (handle, expected) =
+            (&self.answer.response.user_handle, on.state.passkey_handle(passkey).unwrap_or(&sub.0));
+        if !handle.is_empty() && handle != expected || on.state.user(owner).is_none_or(|user| user.is_disabled) {
             return Err(refused("it is not registered to an active user").into());
         }
         let way = method_of(*is_synced);

@@ -13,7 +13,7 @@ use super::totp;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject};
+use crate::state::{DataKey, EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject, TotpKey};
 use crate::time::Wall;
 
 /// The second factor has to follow the first one within this time.
@@ -55,7 +55,7 @@ fn characters(typed: &str) -> Zeroizing<String> {
 
 /// Whether the input has the form of a code of an authenticator app. All other inputs are recovery codes.
 fn is_app_code(characters: &str) -> bool {
-    characters.len() == 6 && characters.bytes().all(|byte| byte.is_ascii_digit())
+    (6..=8).contains(&characters.len()) && characters.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 impl Passed {
@@ -217,7 +217,7 @@ impl Halfway {
     fn spend(&self, on: &Context<'_>, typed: &str) -> Option<Change> {
         let typed = characters(typed);
         if is_app_code(&typed) {
-            return use_code(on, &self.user, self.sub, on.state.totp_secret(&self.user)?, &typed);
+            return use_code(on, &self.user, self.sub, &on.state.totp_key(&self.user)?, &typed);
         }
         let mut left = on.state.recovery_codes(&self.user)?;
         let is_good = left.remove(&RecoveryCodes::hash(self.sub, &typed.to_ascii_lowercase()));
@@ -228,10 +228,10 @@ impl Halfway {
 }
 
 /// The change that marks this code of an authenticator app as used; `None` if it is not valid now, or was used before.
-pub(super) fn use_code(on: &Context<'_>, user: &str, sub: Sub, secret: &[u8], code: &str) -> Option<Change> {
-    let step = totp::step_of(secret, code, on.now.wall)?;
+pub(super) fn use_code(on: &Context<'_>, user: &str, sub: Sub, key: &TotpKey, code: &str) -> Option<Change> {
+    let step = totp::step_of(key, code, on.now.wall)?;
     let entry = used(&[b"code", &sub.0, user.as_bytes(), &step.to_be_bytes()]);
-    let expiry = totp::is_over(step, on.state.config.gossip.max_clock_drift);
+    let expiry = totp::is_over(key, step, on.state.config.gossip.max_clock_drift);
     (!on.state.entries.contains(&entry)).then_some(Change::Void { entry, expiry, owner: None })
 }
 

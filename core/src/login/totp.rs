@@ -1,8 +1,11 @@
 //! Codes of authenticator apps: time-based one-time passwords (RFC 6238) of six digits, a new one every 30 seconds.
+//! Imported apps may have other parameters.
 
 use hmac::{Hmac, KeyInit, Mac};
 use sha1::Sha1;
+use sha2::{Sha256, Sha512};
 
+use crate::state::{TotpAlgorithm, TotpKey};
 use crate::time::Wall;
 use crate::uri;
 
@@ -10,20 +13,28 @@ use crate::uri;
 pub const STEP_S: u64 = 30;
 /// Codes of this many steps before and after the present one are accepted, since phones have clocks of their own.
 const LEEWAY_STEPS: u64 = 1;
-const CODES: u32 = 1_000_000;
 
 /// The number whose last digits are the code of a step (RFC 4226, section 5.3).
 pub fn number(secret: &[u8], step: u64) -> u32 {
-    let mut mac = Hmac::<Sha1>::new_from_slice(secret).expect("HMAC takes keys of any length");
+    truncated::<Hmac<Sha1>>(secret, step)
+}
+
+fn truncated<M: Mac + KeyInit>(secret: &[u8], step: u64) -> u32 {
+    let mut mac = <M as KeyInit>::new_from_slice(secret).expect("HMAC takes keys of any length");
     mac.update(&step.to_be_bytes());
     let tag = mac.finalize().into_bytes();
-    let at = usize::from(tag[19] & 15);
+    let at = usize::from(tag[tag.len() - 1] & 15);
     u32::from_be_bytes(std::array::from_fn(|place| tag[at + place])) & 0x7fff_ffff
 }
 
 /// The code that an app shows at this time.
 pub fn code(secret: &[u8], now: Wall) -> String {
-    code_of(secret, now.seconds() / STEP_S)
+    code_for(&TotpKey::native(secret), now)
+}
+
+/// The code that an app with this key shows at this time.
+pub fn code_for(key: &TotpKey, now: Wall) -> String {
+    code_of(key, now.seconds() / u64::from(key.period_s))
 }
 
 /// The `otpauth` URI from which authenticator apps read an account (the "Key Uri Format" that all of them share).
@@ -41,16 +52,21 @@ fn label_part(name: &str) -> String {
 }
 
 /// The time step of a code, if the code is accepted now.
-pub(super) fn step_of(secret: &[u8], code: &str, now: Wall) -> Option<u64> {
-    let step = now.seconds() / STEP_S;
-    (step.saturating_sub(LEEWAY_STEPS)..=step + LEEWAY_STEPS).find(|step| code_of(secret, *step) == code)
+pub(super) fn step_of(key: &TotpKey, code: &str, now: Wall) -> Option<u64> {
+    let step = now.seconds() / u64::from(key.period_s);
+    (step.saturating_sub(LEEWAY_STEPS)..=step + LEEWAY_STEPS).find(|step| code_of(key, *step) == code)
 }
 
 /// When no node accepts the code of a step any more, if clocks differ by at most `drift`.
-pub(super) fn is_over(step: u64, drift: std::time::Duration) -> Wall {
-    Wall::from_seconds((step + 1 + LEEWAY_STEPS) * STEP_S).after(drift * 2)
+pub(super) fn is_over(key: &TotpKey, step: u64, drift: std::time::Duration) -> Wall {
+    Wall::from_seconds((step + 1 + LEEWAY_STEPS) * u64::from(key.period_s)).after(drift * 2)
 }
 
-fn code_of(secret: &[u8], step: u64) -> String {
-    format!("{:06}", number(secret, step) % CODES)
+fn code_of(key: &TotpKey, step: u64) -> String {
+    let number = match key.algorithm {
+        TotpAlgorithm::Sha1 => number(&key.secret, step),
+        TotpAlgorithm::Sha256 => truncated::<Hmac<Sha256>>(&key.secret, step),
+        TotpAlgorithm::Sha512 => truncated::<Hmac<Sha512>>(&key.secret, step),
+    };
+    format!("{:0width$}", number % 10_u32.pow(key.digits.into()), width = usize::from(key.digits))
 }

@@ -49,7 +49,7 @@ impl Question for NotifyApps {
                 None => client.is_some() || on.state.is_denied(status::CLIENTS, app),
                 Some(address) => match on.known.posted(app) {
                     Some(heard) => heard,
-                    None => match token(on, self.sid, app, Sub(clients.sub)) {
+                    None => match token(on, self.sid, app, &clients.user, Sub(clients.sub)) {
                         Some((text, signer)) => {
                             let source = client.map_or(UrlSource::SelfRegistered, UrlSource::of);
                             return Outcome::Work(Work::Tell { app: app.clone(), address, text, signer, source });
@@ -69,14 +69,15 @@ impl Question for NotifyApps {
 }
 
 /// A logout token (section 2.4) without its signature.
-fn token(on: &Context<'_>, sid: [u8; 16], app: &str, sub: Sub) -> Option<(String, JwsSigner)> {
+fn token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Option<(String, JwsSigner)> {
     let client = on.state.get::<Client>(app)?;
     let signer = signer_for(on.state, chosen(client, &client.id_token_signed_response_alg)).ok()?;
     let now = on.now.wall.seconds();
+    let former = on.state.former_subjects(user, sub).or_else(|| on.state.former_subjects_of_deleted(sub));
     let claims = json!({
         "iss": on.state.config.issuer,
         "aud": app,
-        "sub": pairwise::subject(on.state, client, sub).ok()?,
+        "sub": pairwise::subject_with(on.state, app, client, former, sub).ok()?,
         "sid": session_at(sid, app),
         "iat": now,
         "exp": now + TTL_S,

@@ -8,16 +8,30 @@ use sha2::{Digest, Sha256};
 use super::OAuthError;
 use crate::ask::{Change, Context};
 use crate::fault::Invalid;
-use crate::state::{Client, Sub, SubjectSalt, View};
+use crate::state::{Client, FormerSubjects, Sub, SubjectSalt, View};
 use crate::uri::sector_host;
 
 /// The values of `subject_type`.
 pub(crate) const TYPES: [&str; 2] = ["public", "pairwise"];
 
-/// The subject identifier of a person at this client.
-pub(super) fn subject(view: &View, client: &Client, sub: Sub) -> Result<String, OAuthError> {
+/// The subject identifier of a user at the client with this ID.
+pub(super) fn subject(view: &View, id: &str, client: &Client, user: &str, sub: Sub) -> Result<String, OAuthError> {
+    subject_with(view, id, client, view.former_subjects(user, sub), sub)
+}
+
+/// Like [`subject`], for a user who has these former subjects.
+pub(super) fn subject_with(
+    view: &View,
+    id: &str,
+    client: &Client,
+    former: Option<&FormerSubjects>,
+    sub: Sub,
+) -> Result<String, OAuthError> {
+    if let Some(subject) = former.and_then(|former| former.by_app.get(id)) {
+        return Ok(subject.clone());
+    }
     if client.subject_type.as_deref() != Some(TYPES[1]) {
-        return Ok(sub.to_string());
+        return Ok(former.and_then(|former| former.public.clone()).unwrap_or_else(|| sub.to_string()));
     }
     let (salt, sector) = (view.get::<SubjectSalt>(SubjectSalt::ID), sector(client));
     let (Some(salt), Some(sector)) = (salt, sector) else {

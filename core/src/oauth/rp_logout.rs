@@ -221,7 +221,7 @@ impl Hint<'_> {
         if let Some(sid) = claim("sid") {
             return sid.as_str() == Some(&session_at(session.sid, &self.id));
         }
-        let sub = pairwise::subject(on.state, self.client, session.sub).ok();
+        let sub = pairwise::subject(on.state, &self.id, self.client, &session.user, session.sub).ok();
         let auth_time = claim("auth_time").and_then(Value::as_u64);
         let mut sign_ins = session.earlier_sign_ins.iter().chain([&session.authenticated]);
         claim("sub").and_then(Value::as_str) == sub.as_deref() && sign_ins.any(|at| Some(at.seconds()) == auth_time)

@@ -11,7 +11,7 @@ use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
 use super::text::check_text;
-use super::{CellId, Collection, Member, ResetCounts, Sub, Value, View};
+use super::{CellId, Collection, Member, ResetCounts, Sub, TotpKey, Value, View};
 use crate::crdt::{Sibling, latest};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey};
 use crate::fault::Invalid;
@@ -37,7 +37,7 @@ pub struct Authenticator {
     /// The person.
     #[n(0)]
     pub sub: Sub,
-    /// The secret that the app shares with the cluster.
+    /// The secret that the app shares with the cluster, or the digest of an imported [`TotpKey`].
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub secret: [u8; AUTHENTICATOR_SECRET_BYTES],
@@ -195,7 +195,8 @@ impl View {
     }
 
     /// The secret against which a user's TOTP codes are checked. `None` if different authenticator apps were set up concurrently: one of
-    /// them may be an attacker's, so neither is accepted.
+    /// them may be an attacker's, so neither is accepted. An imported app may store only a digest here:
+    /// see [`View::totp_key`].
     pub fn totp_secret(&self, user: &str) -> Option<&[u8; AUTHENTICATOR_SECRET_BYTES]> {
         let last = self.authenticator(user)?;
         let mut all = self.authenticators(user).filter_map(|sibling| sibling.value.read::<Authenticator>());
@@ -255,10 +256,13 @@ impl View {
 
     /// The cells of all factors under a login name, including those of people who had the name before.
     pub fn factor_cells(&self, user: &str) -> Vec<CellId> {
-        let alone = [CellId::of::<Authenticator>(user), CellId::of::<RecoveryCodes>(user)];
+        let alone =
+            [CellId::of::<Authenticator>(user), CellId::of::<RecoveryCodes>(user), CellId::of::<TotpKey>(user)];
         let own = self.passkey_ids(user).flat_map(|id| {
             let finder = id.strip_prefix(user).unwrap_or_default();
             [CellId::of::<Passkey>(id.clone()), CellId::of::<Passkey>(finder)]
+                .into_iter()
+                .chain(self.passkey_handle_cells(id))
         });
         alone.into_iter().chain(own).filter(|cell| self.value(cell.collection, &cell.id).is_some()).collect()
     }

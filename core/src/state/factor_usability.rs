@@ -1,7 +1,7 @@
 //! Which of a user's passkeys work under the current issuer URL, and what follows for the user. Browsers use a passkey
 //! only on the host for which it was registered, so a new host name makes all existing passkeys unusable.
 
-use super::{Passkey, View};
+use super::{Passkey, View, parent_domains};
 use crate::mutants::{self, Mutant};
 use crate::uri;
 
@@ -23,6 +23,14 @@ impl View {
     pub fn is_usable_passkey(&self, passkey: &Passkey) -> bool {
         let host = uri::domain_and_origin(&self.config.issuer).map(|(host, _)| host);
         host.is_some_and(|host| passkey.rp_id.as_ref().is_none_or(|rp_id| *rp_id == host))
+            || self.parent_rp_id(passkey).is_some()
+    }
+
+    /// The relying party ID of an imported passkey that is registered for a parent domain of the issuer's host.
+    pub fn parent_rp_id<'a>(&self, passkey: &'a Passkey) -> Option<&'a str> {
+        let (host, _) = uri::domain_and_origin(&self.config.issuer)?;
+        let rp_id = passkey.rp_id.as_deref().filter(|rp_id| parent_domains(&host).any(|parent| parent == *rp_id))?;
+        self.passkey_handle(passkey).map(|_| rp_id)
     }
 
     /// The passkeys of a user that browsers can use at the issuer URL.

@@ -9,7 +9,7 @@ use minicbor::{Decode, Encode};
 use super::text::{MAX_NAME_BYTES, check_text};
 use super::{CellId, Collection, Member, Sub, Value, View};
 use crate::codec;
-use crate::config::MAX_ID_BYTES;
+use crate::config::{MAX_ID_BYTES, MAX_VALUE_BYTES};
 use crate::crdt::{Cell, DottedStore, latest};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -159,6 +159,9 @@ impl View {
         if !self.knows(FormerSubjects::COLLECTION) || mutants::on(Mutant::FormerSubjectIgnored) {
             return None;
         }
+        if mutants::on(Mutant::FormerSubjectInherited) {
+            return self.get(user);
+        }
         latest(self.all_of_person::<FormerSubjects>(sub, user), self.latest_stamp())?.value.read()
     }
 
@@ -208,17 +211,26 @@ impl View {
         })
     }
 
+    /// The login names of the users who may have a contested subject, in order. A name may occur several times.
+    pub(super) fn possibly_contested(&self, after: &str) -> impl Iterator<Item = &str> + use<'_> {
+        let first: (Arc<str>, Arc<str>) = (after.into(), "".into());
+        let (after, listed) = (first.0.clone(), self.aliases.subjects().contested.range(first..));
+        listed.filter(move |(user, _)| *user != after).map(|(user, _)| &**user)
+    }
+
     /// The cells that reserve a user's subjects once the user is deleted. A contested subject passes to the other user,
     /// and stays contested if there are several.
     pub(crate) fn owners_after_deletion(&self, user: &str) -> BTreeMap<String, SubjectOwner> {
         let mut cells = BTreeMap::new();
         for sub in self.stored_subs(user).into_iter().filter(|_| self.knows(SubjectOwner::COLLECTION)) {
             let (own, former) = (sub.to_string(), self.former_subjects(user, sub));
+            // The copy needs room for the other fields. A deletion must succeed even without it.
+            let copy = former.filter(|former| codec::bytes_of(*former).len() + 64 <= MAX_VALUE_BYTES);
             for id in former.into_iter().flat_map(FormerSubjects::all).map(SubjectOwner::id).chain([own.clone()]) {
                 let is_rival = |owner: &&SubjectOwner| owner.user.as_deref() != Some(user) && self.is_present(owner);
                 let rivals: Vec<&SubjectOwner> = self.owners_of(&id).filter(is_rival).collect();
                 let owner = match rivals.first() {
-                    None => SubjectOwner { sub, user: None, former: former.filter(|_| id == own).cloned() },
+                    None => SubjectOwner { sub, user: None, former: copy.filter(|_| id == own).cloned() },
                     Some(first) if rivals.iter().all(|rival| rival == first) => (*first).clone(),
                     Some(_) => continue,
                 };

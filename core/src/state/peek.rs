@@ -10,6 +10,9 @@ impl View {
     /// The subject identifier and the profile that [`View::user`] returns, unless the user is disabled.
     pub(crate) fn peek_enabled_user(&self, name: &str) -> Option<(Sub, Box<Cow<'_, Profile>>)> {
         let sub = *self.get::<Sub>(name).filter(|_| !self.is_denied(status::USERS, name))?;
+        if self.contested_subject(name, sub).is_some() {
+            return None;
+        }
         let mut siblings = self.cell(Profile::COLLECTION, name)?.siblings();
         let only = siblings.next().filter(|_| siblings.next().is_none());
         let profile = only.and_then(|sibling| codec::value_of::<Profile>(sibling.value.raw()).ok());

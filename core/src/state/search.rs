@@ -108,6 +108,12 @@ impl View {
     pub fn disabled_users<'a>(&'a self, part: &PeopleSlice) -> impl Iterator<Item = &'a str> + use<'a> {
         let part = part.clone();
         let denied = self.ids(status::USERS, &part.after).map(|user| &**user);
+        let (mut denied, mut contested) = (denied.peekable(), self.possibly_contested(&part.after).peekable());
+        let denied = std::iter::from_fn(move || {
+            let next = denied.peek().into_iter().chain(contested.peek()).min().copied()?;
+            while denied.next_if_eq(&next).or_else(|| contested.next_if_eq(&next)).is_some() {}
+            Some(next)
+        });
         let denied = denied.take_while(move |user| !part.ends_before(user));
         denied.filter(|user| self.user(user).is_some_and(|user| user.is_disabled))
     }

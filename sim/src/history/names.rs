@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use symbolon_core::state::{
-    Authenticator, CellId, Client, ClientSecret, Collection, Credential, FactorResets, Group, KeyStage, Member,
-    Membership, Origin, Profile, RecoveryCodes, Scope, Sub, WrappingKeyMeta, status,
+    Authenticator, CellId, Client, ClientSecret, Collection, Credential, FactorResets, FormerSubjects, Group,
+    KeyStage, Member, Membership, Origin, PasskeyHandle, Profile, RecoveryCodes, Scope, Sub, SubjectOwner, TotpKey,
+    WrappingKeyMeta, status,
 };
 
 use super::Place;
@@ -28,6 +29,10 @@ pub fn cell(key: &CellId) -> String {
         status::USERS => format!("the status of user {id}"),
         Authenticator::COLLECTION => format!("the authenticator app of user {id}"),
         RecoveryCodes::COLLECTION => format!("the recovery codes of user {id}"),
+        TotpKey::COLLECTION => format!("the imported TOTP key of user {id}"),
+        PasskeyHandle::COLLECTION => "the user handle of an imported passkey".into(),
+        FormerSubjects::COLLECTION => format!("the former subjects of user {id}"),
+        SubjectOwner::COLLECTION => "the owner of a subject".into(),
         status::APP_PASSWORDS => format!("the app password revocations of {id}"),
         Origin::COLLECTION => format!("the identity source of user {id}"),
         Group::COLLECTION => format!("group {id}"),
@@ -44,7 +49,7 @@ pub fn user(key: &CellId) -> Option<&str> {
     match key.collection {
         Profile::COLLECTION | Sub::COLLECTION | Credential::COLLECTION | status::USERS => Some(&key.id),
         Origin::COLLECTION | Authenticator::COLLECTION | RecoveryCodes::COLLECTION => Some(&key.id),
-        FactorResets::COLLECTION => Some(&key.id),
+        FactorResets::COLLECTION | FormerSubjects::COLLECTION | TotpKey::COLLECTION => Some(&key.id),
         // The other marks have a separator in their ID.
         status::APP_PASSWORDS => Some(&*key.id).filter(|id| !id.contains(char::is_control)),
         Membership::COLLECTION => Some(Membership::parse(&key.id)?.0),

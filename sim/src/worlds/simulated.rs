@@ -12,8 +12,8 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
 use symbolon_core::state::{
     Alias, AliasOwner, ApiToken, AppPassword, Capability, ClusterPolicies, Enrolments, EntryKind, FactorResets,
-    FilePolicyStart, InvitationUse, Member, RESTRICTIONS, SiteLogo, Statement, StatementKind, StoredSection,
-    UserInvitation,
+    FilePolicyStart, FormerSubjects, InvitationUse, Member, PasskeyHandle, RESTRICTIONS, SiteLogo, Statement,
+    StatementKind, StoredSection, SubjectOwner, TotpKey, UserInvitation,
 };
 use symbolon_core::state::{AppCertificates, SamlCertificate};
 use symbolon_core::testkit::{self, Disk};
@@ -76,6 +76,9 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
         without.collections.extend([Alias::COLLECTION.0, AliasOwner::COLLECTION.0]);
         without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
         without.collections.insert(symbolon_core::state::McpServerMark::COLLECTION.0);
+        let imported =
+            [FormerSubjects::COLLECTION, SubjectOwner::COLLECTION, TotpKey::COLLECTION, PasskeyHandle::COLLECTION];
+        without.collections.extend(imported.map(|collection| collection.0));
         let saml = [SamlCertificate::COLLECTION, AppCertificates::COLLECTION];
         without.collections.extend(saml.map(|collection| collection.0));
         without.collections.insert(symbolon_core::state::status::SAML_CERTIFICATES.0);

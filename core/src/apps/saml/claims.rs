@@ -70,9 +70,9 @@ impl NameIdSource {
         }
     }
 
-    pub(super) fn value(self, identity: &AppIdentity<'_>) -> Option<String> {
+    pub(super) fn value(self, identity: &AppIdentity<'_>, sub: &str) -> Option<String> {
         let value = match self {
-            NameIdSource::Sub => identity.sub.to_string(),
+            NameIdSource::Sub => sub.to_owned(),
             NameIdSource::Username => identity.name.to_owned(),
             NameIdSource::Email => identity.email?.to_owned(),
         };
@@ -121,15 +121,16 @@ pub(super) fn attributes<'a>(
     client: &'a Client,
     user: &str,
     identity: &AppIdentity<'_>,
+    sub: &str,
 ) -> Vec<(&'a str, Vec<String>)> {
     let profile = view.user(user).map(|user| user.profile);
-    let (claims, sub) = (view.claims_of(user), identity.sub.to_string());
+    let claims = view.claims_of(user);
     let values = |source: &str| -> Vec<String> {
         let exact: Vec<&str> = match source {
             "name" => return vec![identity.display_name.to_owned()],
             "given_name" => return profile.and_then(|it| it.given_name.clone()).into_iter().collect(),
             "family_name" => return profile.and_then(|it| it.family_name.clone()).into_iter().collect(),
-            "sub" => vec![&sub],
+            "sub" => vec![sub],
             "username" => vec![identity.name],
             "email" => identity.email.into_iter().collect(),
             "groups" => identity.groups.iter().copied().collect(),

@@ -137,9 +137,10 @@ impl Attempt<'_> {
         let Some(identity) = AppIdentity::of(view, client, user) else {
             return Outcome::answer(self.sign_in_first());
         };
+        let sub = identity.subject(view, app, user);
         let name_id = match self.name_id_format {
             TRANSIENT_FORMAT => Some(random_id(on)),
-            _ => self.source.value(&identity),
+            _ => self.source.value(&identity, &sub),
         };
         let Some(name_id) = name_id else {
             let step = SignOnStep::NoNameId { app: client.name.clone(), user: user.to_owned(), source: self.source };
@@ -148,7 +149,7 @@ impl Attempt<'_> {
         let Some(context_class) = claims::context_class(session, &request.context_classes) else {
             return Outcome::answer(respond(self.responses.status(Status::NoAuthnContext)));
         };
-        let attributes = claims::attributes(view, client, user, &identity);
+        let attributes = claims::attributes(view, client, user, &identity, &sub);
         let statements =
             Statements { session, name_id, name_id_format: self.name_id_format, context_class, attributes };
         Outcome::Done {

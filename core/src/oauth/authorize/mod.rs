@@ -208,7 +208,9 @@ impl AuthorizationRequest<'_> {
     fn answer(&self, session: Option<&Session>) -> Outcome<Authorization> {
         let refuse = |error, description| Outcome::answer(self.redirect.refuse(self.on, error, description));
         let is_expected = |session: &Session| {
-            let sub = pairwise::subject(self.on.state, &self.redirect.client, session.sub).ok();
+            let sub =
+                pairwise::subject(self.on.state, self.redirect.id, &self.redirect.client, &session.user, session.sub)
+                    .ok();
             self.params.expects.as_ref().is_none_or(|expected| expected.is_some() && *expected == sub)
         };
         match session.filter(|session| self.is_fresh(session)) {

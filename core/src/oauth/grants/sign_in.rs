@@ -202,7 +202,8 @@ impl SignIn {
         let (view, known) = (request.on.state, self.known());
         // An MCP server gets the same `sub` for a user, whichever client they use.
         let server = self.mcp_server(view)?;
-        let sub = pairwise::subject(view, server.map_or(request.caller.client, |(_, server)| server), self.sub)?;
+        let (id, client) = server.unwrap_or((&*request.caller.id, request.caller.client));
+        let sub = pairwise::subject(view, id, client, &self.user, self.sub)?;
         let person = Person {
             name: self.user.clone(),
             sub: self.sub,

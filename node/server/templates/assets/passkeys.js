@@ -53,12 +53,20 @@
 
   // One question at a time: a new one ends the one that waits in the user name field.
   let waiting;
+  // Imported passkeys may be for a parent domain. Each attempt uses one relying party ID: the one that last worked in this browser, and
+  // the next one after a failure.
+  let failures = 0;
+  const storage = act => { try { return act(localStorage); } catch { return null; } };
   const choose = async (url, mediation) => {
     waiting?.abort();
     const own = waiting = new AbortController();
     const publicKey = read(await post(url));
     if (own.signal.aborted) throw new DOMException('another question was asked', 'AbortError');
-    return navigator.credentials.get({ publicKey, mediation, signal: own.signal });
+    const ids = publicKey.rpIds;
+    if (ids) publicKey.rpId = ids[(Math.max(0, ids.indexOf(storage(it => it.getItem('rpId')))) + failures) % ids.length];
+    const credential = await navigator.credentials.get({ publicKey, mediation, signal: own.signal });
+    if (ids) storage(it => it.setItem('rpId', publicKey.rpId));
+    return credential;
   };
   const enter = async (url, credential) => {
     const answer = { request: one('[name=request]').value, credential: write(credential), stay: one('[name=stay]')?.checked };
@@ -94,7 +102,7 @@
       button.hidden = false;
       button.onclick = () => {
         stop();
-        choose(url).then(credential => enter(url, credential)).catch(failed);
+        choose(url).then(credential => enter(url, credential)).catch(problem => { failures++; failed(problem); });
       };
     }
     for (const form of all('[data-passkey-add]')) {

@@ -63,6 +63,10 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppPassword>,
     same::<SamlCertificate>,
     same::<AppCertificates>,
+    same::<FormerSubjects>,
+    same::<SubjectOwner>,
+    same::<TotpKey>,
+    same::<PasskeyHandle>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -169,6 +173,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
+    let values = values.chain(imported_identity());
     values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 
@@ -189,6 +194,16 @@ fn names() -> [Vec<u8>; 4] {
     let address = "anna@example.org".into();
     let change = EmailChange { sub, address, former: None, id: [4; 16], expires: at, known: String::new() };
     [Value::of(&alias), Value::of(&AliasOwner {}), Value::of(&AppOrigin {}), Value::of(&change)]
+        .map(|value| value.expect("it is within its bounds").raw().to_vec())
+}
+
+/// The values of the collections for imported subjects and factors, in the order of [`MEMBERS`].
+fn imported_identity() -> [Vec<u8>; 4] {
+    let sub = Sub([8; 16]);
+    let former = FormerSubjects { sub, public: Some("f:1:eva".into()), by_app: [("wiki".into(), "7".into())].into() };
+    let owner = SubjectOwner { sub, user: None, former: Some(former.clone()) };
+    let handle = PasskeyHandle { sub, handle: vec![1; 64] };
+    [Value::of(&former), Value::of(&owner), Value::of(&TotpKey::native(&[5; 32])), Value::of(&handle)]
         .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 

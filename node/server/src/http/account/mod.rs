@@ -322,7 +322,10 @@ impl Person {
             min_password_chars: view.min_password_chars(),
             has_app: view.authenticator(user).is_some(),
             is_required: view.requires_two_factors(user),
-            codes_left: view.recovery_codes(user).map(|codes| codes.len()),
+            // An imported authenticator app comes without recovery codes.
+            codes_left: view
+                .has_second_factor(user)
+                .then(|| view.recovery_codes(user).map_or(0, |codes| codes.len())),
         })
     }
 

@@ -86,7 +86,7 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         username: name.to_owned(),
         current_username: current_name(view, Namespace::Users, name),
         aliases: aliases(view, Namespace::Users, name),
-        sub: user.sub.to_string(),
+        sub: view.public_subject(name, user.sub),
         disabled: user.is_disabled,
         has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
         has_second_factor: view.has_second_factor(name),

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{AskForPasskey, Awaited, LoginFault};
-use symbolon_core::state::Client;
+use symbolon_core::state::{Client, TotpKey};
 use zeroize::Zeroizing;
 
 use super::pending::client_of;
@@ -47,6 +47,12 @@ struct SecondFactorPage<'a> {
     recovers: bool,
     /// Whether recovery codes are all that the user has left, because their passkeys are for another host name.
     has_only_codes: bool,
+    /// Whether the user has unused recovery codes. Imported users begin with none.
+    has_codes: bool,
+    /// The number of digits in a code of the user's authenticator app.
+    digits: u8,
+    /// How often that code changes, in seconds.
+    period_s: u32,
     problem: Option<Words<'a>>,
 }
 
@@ -95,7 +101,22 @@ async fn page(
             let letters = sender(app, query).map(|app| [letter_of(&app), letter_of(&awaited.user)]);
             let has_only_codes = !awaited.has_app && !awaited.has_passkey;
             let (site, recovers) = (app.site(), recovers || has_only_codes);
-            let page = SecondFactorPage { site, letters, awaited, request: query, recovers, has_only_codes, problem };
+            let view = app.handle.view();
+            let has_codes = view.recovery_codes(&awaited.user).is_some_and(|codes| !codes.is_empty());
+            let key = view.totp_key(&awaited.user).unwrap_or_else(|| TotpKey::native(&[]));
+            let (digits, period_s) = (key.digits, key.period_s);
+            let page = SecondFactorPage {
+                site,
+                letters,
+                awaited,
+                request: query,
+                recovers,
+                has_only_codes,
+                has_codes,
+                digits,
+                period_s,
+                problem,
+            };
             if page.problem.is_some() { again(&page) } else { render(&page) }
         }
         Ok(Err(LoginFault::NotReady)) => not_now(app, &LoginFault::NotReady.to_string()),
