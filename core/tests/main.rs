@@ -29,6 +29,8 @@ mod envelope_python;
 mod envelope_replay;
 mod forward_auth;
 mod gossip_rounds;
+mod imported_factors;
+mod imported_subjects;
 mod invitations;
 mod keys_signing;
 mod ldap;

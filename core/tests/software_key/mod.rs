@@ -61,7 +61,8 @@ impl SoftwareKey {
         SoftwareKey { cose: Some(cose), ..SoftwareKey::new(fill, site) }
     }
 
-    fn public(&self) -> Vec<u8> {
+    /// The public key, as a COSE key.
+    pub fn public(&self) -> Vec<u8> {
         let key = match &self.key {
             Key::Es256(key) => {
                 let point = key.verifying_key().to_sec1_point(false);
