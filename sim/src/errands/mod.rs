@@ -175,6 +175,8 @@ tasks! {
     SettingsConflict settings_conflict 1 "two nodes change the same settings concurrently",
     RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
+    ImportIdentities import_identities 0 "import users with their subjects and second factors",
+    ImportSubjectConflict import_subject_conflict 0 "both sides of a partition import the same sub",
 }
 
 impl Task {
@@ -184,6 +186,7 @@ impl Task {
         matches!(self, OpenProtectedSite)
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
             || matches!(self, SignInWithKerberos | UseLdap)
+            || matches!(self, ImportIdentities | ImportSubjectConflict)
             || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }

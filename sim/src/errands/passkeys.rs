@@ -2,7 +2,7 @@
 
 use sha2::{Digest, Sha256};
 use symbolon_core::login::webauthn::{Answer, Response};
-use symbolon_core::login::{AddPasskey, AskForPasskey, LogInWithPasskey, NewPasskey, RemovePasskey};
+use symbolon_core::login::{AddPasskey, AskForPasskey, LogInWithPasskey, LoggedIn, NewPasskey, RemovePasskey};
 
 use super::keys::{Key, THIEF};
 use super::*;
@@ -58,15 +58,30 @@ impl Ceremony {
 
     /// The attestation object of the format `none` in CBOR, with the public key as COSE writes it.
     fn attestation(&self, head: &[u8]) -> Vec<u8> {
-        let point = self.key.point();
-        let key =
-            [b"\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20", &point[1..33], b"\x22\x58\x20", &point[33..]].concat();
+        let key = self.key.cose();
         let data = [head, &[0; 17], &[self.credential.len() as u8], &self.credential, &key].concat();
         [&b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58"[..], &[data.len() as u8], &data].concat()
     }
 
     fn log_in(&self) -> LogInWithPasskey {
         LogInWithPasskey { browser: self.browser.clone().into(), answer: self.answer() }
+    }
+}
+
+impl Key {
+    /// The public key, as a COSE key.
+    pub fn cose(self) -> Vec<u8> {
+        let point = self.point();
+        [b"\xa5\x01\x02\x03\x26\x20\x01\x21\x58\x20", &point[1..33], b"\x22\x58\x20", &point[33..]].concat()
+    }
+}
+
+impl Probe {
+    /// Completes a sign-in with a security key that returns this user handle, and does not verify its user.
+    pub fn touch_security_key(&self, key: Key, handle: &[u8], ticket: &str) -> Result<Option<LoggedIn>> {
+        let mut question = Ceremony { flags: PRESENT, ..Ceremony::begin(self, key, ticket)? }.log_in();
+        question.answer.response.user_handle = handle.to_vec();
+        Ok(self.ask(question).ok())
     }
 }
 

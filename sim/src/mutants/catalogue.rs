@@ -6,7 +6,8 @@ use symbolon_core::mutants::Mutant::*;
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use super::{
-    api_tokens, app_passwords, forward_auth, invitations, kerberos, ldap, mcp, names, policies, saml, settings,
+    api_tokens, app_passwords, forward_auth, imported_identities, invitations, kerberos, ldap, mcp, names, policies,
+    saml, settings,
 };
 use crate::worlds::quick::Planted::{self, Core};
 
@@ -22,6 +23,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     kerberos::BUGS,
     ldap::BUGS,
     invitations::BUGS,
+    imported_identities::BUGS,
     saml::BUGS,
 ];
 

@@ -16,6 +16,7 @@ mod api_tokens;
 mod app_passwords;
 mod catalogue;
 mod forward_auth;
+mod imported_identities;
 mod invitations;
 mod kerberos;
 mod ldap;

@@ -15,6 +15,7 @@ mod enrolment;
 mod flows;
 mod forward_auth;
 mod guessing;
+mod imported_identities;
 mod invitations;
 mod kerberos;
 mod ldap;
