@@ -267,6 +267,8 @@ pub enum Mutant {
     CodeUnjudged,
     SubFromName,
     OtherPasswordOpens,
+    RehashOutlivesPassword,
+    RehashRewritesCredential,
     ConsentCoversMore,
     ReadsDoNotWait,
     SecondAppUntold,

@@ -67,6 +67,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<SubjectOwner>,
     same::<TotpKey>,
     same::<PasskeyHandle>,
+    same::<symbolon_core::state::ImportMarker>,
 ];
 
 pub fn member(data: &[u8]) -> bool {
@@ -174,6 +175,8 @@ pub fn members() -> Vec<Vec<u8>> {
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
     let values = values.chain(imported_identity());
+    let marker = symbolon_core::state::ImportMarker { key: Some("eva".into()), sub: Some(sub), email_hash: Some(7) };
+    let values = values.chain([of(&marker)]);
     values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 
