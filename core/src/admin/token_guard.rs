@@ -4,14 +4,17 @@
 use super::api_tokens::active_access;
 use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, Work};
 use crate::state::{
-    AppPassword, Authenticator, CellId, Collection, Credential, FactorResets, Group, Member, Membership, Passkey,
-    Permission, Profile, RecoveryCodes, Sub, TokenDenial, TokenGrant, UpstreamIdentity, Value, View, status,
+    AppPassword, Authenticator, CellId, Collection, Credential, FactorResets, FormerSubjects, Group, Member,
+    Membership, Passkey, Permission, Profile, RecoveryCodes, Sub, TokenDenial, TokenGrant, TotpKey, UpstreamIdentity,
+    Value, View, status,
 };
 
 /// The collections, keyed by login name, that determine who can sign in as a user.
-const CREDENTIALS: [Collection; 5] = [
+const CREDENTIALS: [Collection; 7] = [
     Sub::COLLECTION,
+    FormerSubjects::COLLECTION,
     Credential::COLLECTION,
+    TotpKey::COLLECTION,
     Authenticator::COLLECTION,
     RecoveryCodes::COLLECTION,
     FactorResets::COLLECTION,

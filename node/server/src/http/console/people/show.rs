@@ -26,6 +26,8 @@ use crate::i18n::Words;
 struct PersonPage<'a> {
     frame: Frame,
     person: User<'a>,
+    /// The `sub` that apps receive.
+    sub: String,
     name: &'a str,
     login_name: &'a str,
     /// The URL prefix of all pages about this person.
@@ -79,6 +81,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
     let others = view.all::<Group>("").map(|(name, _)| &**name).filter(|name| !groups.contains(name));
     Some(PersonPage {
         person,
+        sub: view.public_subject(login_name, person.sub),
         name: called(view, login_name),
         login_name,
         base: frame.at(&below(login_name)),
