@@ -149,7 +149,7 @@ texts! {
     second_step: SecondStep {
         title, by_app, by_app_lead(user), by_app_help, by_passkey, by_passkey_lead(user), by_recovery,
         by_recovery_lead(user), recovery_code, recovery_code_help, trust, use_app, use_recovery_code, back,
-        wrong_code, wrong_recovery_code, only_codes
+        wrong_code, wrong_recovery_code, only_codes, longer_code(count), other_period_help(seconds)
     }
     consent: Consent {
         title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks,

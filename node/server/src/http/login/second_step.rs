@@ -50,9 +50,9 @@ struct SecondFactorPage<'a> {
     /// Whether the user has unused recovery codes. Imported users begin with none.
     has_codes: bool,
     /// The number of digits in a code of the user's authenticator app.
-    digits: u8,
+    digits: usize,
     /// How often that code changes, in seconds.
-    period_s: u32,
+    period_s: usize,
     problem: Option<Words<'a>>,
 }
 
@@ -104,7 +104,7 @@ async fn page(
             let view = app.handle.view();
             let has_codes = view.recovery_codes(&awaited.user).is_some_and(|codes| !codes.is_empty());
             let key = view.totp_key(&awaited.user).unwrap_or_else(|| TotpKey::native(&[]));
-            let (digits, period_s) = (key.digits, key.period_s);
+            let (digits, period_s) = (usize::from(key.digits), key.period_s as usize);
             let page = SecondFactorPage {
                 site,
                 letters,
