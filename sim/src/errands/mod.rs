@@ -176,6 +176,8 @@ tasks! {
     RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
     UpgradeImportedHash upgrade_imported_hash 1 "imported users sign in while their passwords change on another node",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
+    ImportIdentities import_identities 0 "import users with their subjects and second factors",
+    ImportSubjectConflict import_subject_conflict 0 "both sides of a partition import the same sub",
 }
 
 impl Task {
@@ -185,6 +187,7 @@ impl Task {
         matches!(self, OpenProtectedSite)
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
             || matches!(self, SignInWithKerberos | UseLdap | UpgradeImportedHash)
+            || matches!(self, ImportIdentities | ImportSubjectConflict)
             || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }

@@ -17,6 +17,7 @@ mod app_passwords;
 mod catalogue;
 mod forward_auth;
 mod imported_hashes;
+mod imported_identities;
 mod invitations;
 mod kerberos;
 mod ldap;

@@ -65,6 +65,10 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<AppCertificates>,
     same::<ImportedPassword>,
     same::<ImportedSecret>,
+    same::<FormerSubjects>,
+    same::<SubjectOwner>,
+    same::<TotpKey>,
+    same::<PasskeyHandle>,
     same::<symbolon_core::state::ImportMarker>,
 ];
 
@@ -173,6 +177,7 @@ pub fn members() -> Vec<Vec<u8>> {
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
     let values = values.chain(imported_hashes());
+    let values = values.chain(imported_identity());
     let marker = symbolon_core::state::ImportMarker { key: Some("eva".into()), sub: Some(sub), email_hash: Some(7) };
     let values = values.chain([of(&marker)]);
     values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
@@ -203,6 +208,16 @@ fn imported_hashes() -> [Vec<u8>; 2] {
     let password = ImportedPassword { reference: "imported 01".into(), hash: "hash".into(), is_upgraded: false };
     let secret = ImportedSecret { reference: [1; 32], foreign: Some("hash".into()), upgraded: None };
     [Value::of(&password), Value::of(&secret)].map(|value| value.expect("it is within its bounds").raw().to_vec())
+}
+
+/// The values of the collections for imported subjects and factors, in the order of [`MEMBERS`].
+fn imported_identity() -> [Vec<u8>; 4] {
+    let sub = Sub([8; 16]);
+    let former = FormerSubjects { sub, public: Some("f:1:eva".into()), by_app: [("wiki".into(), "7".into())].into() };
+    let owner = SubjectOwner { sub, user: None, former: Some(former.clone()) };
+    let handle = PasskeyHandle { sub, handle: vec![1; 64] };
+    [Value::of(&former), Value::of(&owner), Value::of(&TotpKey::native(&[5; 32])), Value::of(&handle)]
+        .map(|value| value.expect("it is within its bounds").raw().to_vec())
 }
 
 fn app_password() -> Vec<u8> {

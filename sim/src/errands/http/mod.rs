@@ -16,6 +16,7 @@ mod flows;
 mod forward_auth;
 mod guessing;
 mod imported_hashes;
+mod imported_identities;
 mod invitations;
 mod kerberos;
 mod ldap;

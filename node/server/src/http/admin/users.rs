@@ -87,7 +87,7 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         username: name.to_owned(),
         current_username: current_name(view, Namespace::Users, name),
         aliases: aliases(view, Namespace::Users, name),
-        sub: user.sub.to_string(),
+        sub: view.public_subject(name, user.sub),
         disabled: user.is_disabled,
         has_password: view.credential(name).is_some_and(|credential| !credential.is_in_directory()),
         imported_password_hash: foreign_hash::scheme_of(view, name).map(|scheme| scheme.name().to_owned()),
