@@ -237,6 +237,7 @@ pub enum Mutant {
     GroupsToldToAll,
     GroupsUnfiltered,
     AccessTokenClaimsUnscoped,
+    RealmIssuerIgnored,
     DirectoryTakesAll,
     AllowedGroupsUnchecked,
     FormerMembersReturn,

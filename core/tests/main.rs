@@ -68,6 +68,7 @@ mod oauth_code;
 mod oauth_device;
 mod oauth_exchange;
 mod oauth_hints;
+mod oauth_keycloak;
 mod oauth_listed;
 mod oauth_logout;
 mod oauth_mcp;

@@ -280,6 +280,29 @@ fn sources_of_users_are_refused_while_an_older_node_is_a_member() {
 }
 
 #[test]
+fn keycloak_realms_are_refused_with_an_older_member_and_exclude_it_once_in_use() {
+    let mut cluster = with_provider();
+    let restart = |cluster: &mut Cluster, without: Without| {
+        cluster.kill(1);
+        cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });
+        cluster.boot(1).expect("the disk is intact");
+        cluster.run_ms(120_000);
+    };
+    let older = || Without { capabilities: [Capability::KEYCLOAK.0].into(), ..Without::default() };
+    let realms =
+        |cluster: &Cluster| request(cluster, 0, SectionName::Keycloak, settings(json!({ "realms": ["acme"] })));
+    restart(&mut cluster, older());
+    let early = realms(&cluster);
+    assert_eq!(refused(&mut cluster, early), SaveSettings::UNSUPPORTED);
+    restart(&mut cluster, Without::default());
+    cluster.ask(0, realms(&cluster)).expect("all members support realms");
+    restart(&mut cluster, older());
+    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
+    remove(&mut cluster, 0, SectionName::Keycloak);
+    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
+}
+
+#[test]
 fn outdated_update_and_one_provider_too_many_are_refused() {
     let mut cluster = with_provider();
     let outdated = request(&cluster, 0, work(), provider(json!({ "title": "Work" })));

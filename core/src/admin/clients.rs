@@ -21,7 +21,7 @@ use crate::oauth::pairwise;
 use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
     AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, Member, SharedSecrets, Sub,
-    Subject, View, status,
+    Subject, View, check_wildcard_uri, status,
 };
 use crate::uri::with_small_host;
 
@@ -383,6 +383,7 @@ impl Decision for RotateSecret {
 
 /// Checks the rules that concern several fields of a profile. URLs that are `known` already are not checked again: they met the rules of their time.
 pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
+    client.check_keycloak_fields()?;
     check_addresses(client, known)?;
     if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
         return Err(Refusal::invalid("access_token_claims", "this setting is not available to self-registered apps"));
@@ -431,14 +432,20 @@ pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
 }
 
 fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
-    let is_vouched_for = client.is_self_registered != Some(true);
+    let (is_vouched_for, had_wildcards) = (client.is_self_registered != Some(true), known.allows_wildcards());
     let ways = [
         ("redirect_uris", &client.redirect_uris, &known.redirect_uris),
         ("post_logout_redirect_uris", &client.post_logout_redirect_uris, &known.post_logout_redirect_uris),
     ];
     for (field, uris, known) in ways {
-        let mut new = uris.iter().filter(|uri| !known.contains(uri));
-        new.try_for_each(|uri| check_redirect_uri(field, uri, is_vouched_for))?;
+        for uri in uris {
+            match uri.contains('*') {
+                true if client.allows_wildcards() => check_wildcard_uri(field, uri)?,
+                true if had_wildcards => check_redirect_uri(field, uri, is_vouched_for)?,
+                _ if known.contains(uri) => {}
+                _ => check_redirect_uri(field, uri, is_vouched_for)?,
+            }
+        }
     }
     for ((field, address), (_, known)) in client.addresses().into_iter().zip(known.addresses()) {
         let Some(address) = address.as_deref().filter(|_| address != known) else { continue };

@@ -1,13 +1,10 @@
 //! Ending sessions: one by its id, one of a user's list, or all that a user has.
 
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
-use crate::config::{CUTOFF_TTL, MAX_SESSION_AGE};
-use crate::mutants::{self, Mutant};
+use crate::login::sign_out::{sign_out, sign_out_expiry};
 use crate::state::text::check_name;
-use crate::state::{Capability, DataKey, EntryId, Profile, Subject};
+use crate::state::{DataKey, EntryId, Profile, Subject};
 use crate::time::Wall;
-
-const DAY_MS: u64 = 24 * 3600 * 1000;
 
 /// Ends one session.
 #[derive(Debug)]
@@ -39,22 +36,6 @@ pub struct EndSessions {
 #[derive(Debug)]
 pub struct EndEverything;
 
-/// When a sign-out may be forgotten: after every cookie of the session has expired, including those that a node has yet
-/// to issue because the sign-out has not reached it. `known` is the expiry of one cookie.
-fn sign_out_expiry(on: &Context<'_>, known: Option<Wall>) -> Wall {
-    let (config, now) = (&on.state.config, on.now.wall);
-    if mutants::on(Mutant::EndedSessionReturns) && known.is_none() {
-        return now.after(config.tokens.session_ttl);
-    }
-    if !on.state.supports(Capability::SESSION_RENEWAL) || mutants::on(Mutant::SignOutExpiresWithCookie) {
-        return known.unwrap_or(now.after(CUTOFF_TTL));
-    }
-    // The session may have begun just now, on a node whose clock is ahead.
-    let latest = now.after(config.gossip.max_clock_drift * 2).after(MAX_SESSION_AGE).max(known.unwrap_or_default());
-    // Peers compare one digest for each epoch of expiries. Whole days keep the number of epochs small.
-    Wall(latest.0.div_ceil(DAY_MS).saturating_mul(DAY_MS))
-}
-
 impl Decision for EndSession {
     type Value = ();
     type Fault = Refusal;
@@ -62,13 +43,7 @@ impl Decision for EndSession {
     const NAME: &'static str = "end_session";
 
     fn judge(&self, on: &Context<'_>) -> Decided {
-        let entry = EntryId::session(self.sid);
-        let expiry = sign_out_expiry(on, self.expires);
-        let changes = match on.state.entries.contains(&entry) {
-            true => Vec::new(),
-            false => vec![Change::Void { entry, expiry, owner: None }],
-        };
-        Ok(((), changes))
+        Ok(((), sign_out(on, self.sid, self.expires).into_iter().collect()))
     }
 }
 

@@ -117,6 +117,9 @@ impl SectionUpdate {
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
         }
         self.check_kerberos(state)?;
+        if self.section == SectionName::Keycloak && !self.settings.list("realms").is_empty() {
+            state.check_keycloak_support(SaveSettings::UNSUPPORTED)?;
+        }
         if !same_users && self.may_change_users(state) {
             let problem = "this change could give existing accounts to other people: confirm that the new server \
                            has the same users with the same IDs";
@@ -207,7 +210,9 @@ impl Decision for RemoveSettings {
         let Some(current) = state.section(section) else {
             return match section {
                 SectionName::Upstream(name) => Err(Refusal::not_found("provider", name.as_str()).into()),
-                SectionName::Mail | SectionName::Directory | SectionName::Pages => Ok(((), Vec::new())),
+                SectionName::Mail | SectionName::Directory | SectionName::Pages | SectionName::Keycloak => {
+                    Ok(((), Vec::new()))
+                }
             };
         };
         let mut values = current.settings.values.clone();

@@ -34,6 +34,10 @@ pub(super) const OAUTH_FIELDS: &[&str] = &[
     "introspects_all",
     "jwks",
     "jwks_uri",
+    "keycloak_default_scopes",
+    "keycloak_realm",
+    "keycloak_roles",
+    "keycloak_service_roles",
     "pkce_optional",
     "policy_uri",
     "post_logout_redirect_uris",
@@ -88,6 +92,9 @@ pub(crate) fn checked(view: &View, client: Client, known: Option<&Client>) -> Re
     }
     if known.is_none() {
         check_supported(view, protocol)?;
+    }
+    if client.is_from_keycloak() && !known.is_some_and(Client::is_from_keycloak) {
+        view.check_keycloak_support("keycloak_realm")?;
     }
     Ok(client)
 }

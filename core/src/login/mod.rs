@@ -21,6 +21,7 @@ mod renewal;
 pub(crate) mod sealed;
 mod second;
 pub mod session;
+pub(crate) mod sign_out;
 mod site_session;
 pub mod totp;
 mod typed;

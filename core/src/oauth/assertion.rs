@@ -11,7 +11,7 @@ use super::jose::{Jws, STRONG_ALGORITHMS};
 use super::near_miss::{NearMiss, explained};
 use super::once::Once;
 use crate::ask::{Context, Stop};
-use crate::state::{Client, ClientAuthMethod};
+use crate::state::{Client, ClientAuthMethod, REALM_ENDPOINTS};
 use crate::time::Wall;
 
 /// The value of `client_assertion_type`.
@@ -61,7 +61,7 @@ impl<'a> Assertion<'a> {
             None => true,
         };
         let is_strong = STRONG_ALGORITHMS.contains(&jws.algorithm) || !is_strict;
-        let is_for_us = self.is_for_us(on, is_strict);
+        let is_for_us = self.is_for_us(on, is_strict) || self.is_for_realm(on, client, is_strict);
         let near_miss = if is_for_us { None } else { self.near_miss(on, is_strict) };
         if !may_sign || !is_strong || !is_for_us && near_miss.is_none() {
             return Ok(false);
@@ -114,13 +114,23 @@ impl<'a> Assertion<'a> {
         accepted.filter_map(|accepted| NearMiss::in_audience(&accepted, self.0.claims.get("aud"))).min()
     }
 
+    /// Whether `aud` names the client's Keycloak realm, by the same rules as for the cluster's issuer.
+    fn is_for_realm(&self, on: &Context<'_>, client: &Client, is_strict: bool) -> bool {
+        let Some(issuer) = on.state.realm_issuer_of(client) else { return false };
+        let is_endpoint = |name: &str| REALM_ENDPOINTS.iter().any(|endpoint| endpoint.url(&issuer) == name);
+        self.has_audience(is_strict, |name| name == issuer || !is_strict && is_endpoint(name))
+    }
+
     /// Whether `aud` names this server. With `fapi2` it has to be the issuer, and nothing else.
     fn is_for_us(&self, on: &Context<'_>, is_strict: bool) -> bool {
         let issuer = on.state.config.issuer.as_str();
         let is_endpoint = |name: &str| {
             name.strip_prefix(issuer.trim_end_matches('/')).is_some_and(|path| ENDPOINTS.contains(&path))
         };
-        let is_ours = |name: &str| name == issuer || !is_strict && is_endpoint(name);
+        self.has_audience(is_strict, |name| name == issuer || !is_strict && is_endpoint(name))
+    }
+
+    fn has_audience(&self, is_strict: bool, is_ours: impl Fn(&str) -> bool) -> bool {
         match self.0.claims.get("aud") {
             Some(Value::String(name)) => is_ours(name),
             Some(Value::Array(names)) => !is_strict && names.iter().filter_map(Value::as_str).any(is_ours),

@@ -74,7 +74,7 @@ fn token(on: &Context<'_>, sid: [u8; 16], app: &str, sub: Sub) -> Option<(String
     let signer = signer_for(on.state, chosen(client, &client.id_token_signed_response_alg)).ok()?;
     let now = on.now.wall.seconds();
     let claims = json!({
-        "iss": on.state.config.issuer,
+        "iss": on.state.issuer_for(client),
         "aud": app,
         "sub": pairwise::subject(on.state, client, sub).ok()?,
         "sid": session_at(sid, app),

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
+use super::jwt::CLUSTER_ISSUER;
+use super::keycloak::roles;
 use crate::mutants::{self, Mutant};
 use crate::state::{Client, Member, Namespace, Profile, TOKEN_CLAIMS, User, View};
 
@@ -42,8 +44,8 @@ const CLAIMS: [(&str, &[&str]); 5] = [
 
 /// The claims of access tokens and introspection responses that [`TOKEN_CLAIMS`] does not reserve. A custom claim with
 /// such a name is left out of both.
-const ACCESS_TOKEN_FIELDS: [&str; 8] =
-    ["cut", "grant", "person", "origin", "authorization_details", "active", "username", "token_type"];
+const ACCESS_TOKEN_FIELDS: [&str; 9] =
+    ["cut", "grant", "person", "origin", "authorization_details", "active", "username", "token_type", CLUSTER_ISSUER];
 
 /// `claims_supported` of the metadata document.
 pub(super) fn claims_supported() -> Vec<&'static str> {
@@ -59,13 +61,15 @@ pub(super) fn may_have(client: &Client, scope: &str) -> bool {
 
 /// Whether the ID tokens of a client carry the claims that userinfo returns. With `fapi2` they never do, nor for a client that registered itself.
 pub(super) fn fills_id_tokens(client: &Client) -> bool {
-    client.id_token_claims == Some(true) && client.fapi2 != Some(true) && client.is_self_registered != Some(true)
+    client.id_token_claims.unwrap_or(client.is_from_keycloak())
+        && client.fapi2 != Some(true)
+        && client.is_self_registered != Some(true)
 }
 
 /// The current claims about a user for an access token of this client, and for the token's introspection. There are
 /// none unless the client has `access_token_claims`.
 pub(super) fn for_access_token(view: &View, client: &Client, user: &str, scope: Option<&str>) -> Map<String, Value> {
-    if client.access_token_claims != Some(true) || client.is_self_registered == Some(true) {
+    if !client.access_token_claims.unwrap_or(client.is_from_keycloak()) || client.is_self_registered == Some(true) {
         return Map::new();
     }
     let scopes: Vec<&str> = match mutants::on(Mutant::AccessTokenClaimsUnscoped) {
@@ -99,6 +103,9 @@ impl ClaimsFor<'_> {
             claims.insert(GROUPS.into(), self.groups(client, name).into_iter().collect());
         }
         self.add_own(name, &mut claims);
+        if let Some(client) = self.client.filter(|client| client.is_from_keycloak()) {
+            roles::add_for_user(self.view, client, name, &mut claims);
+        }
         claims
     }
 

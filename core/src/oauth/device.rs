@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::authorize::{MAX_SCOPE_BYTES, OFFLINE_TTL, UNKNOWN_SCOPES, dropped, granted};
+use super::authorize::{MAX_SCOPE_BYTES, OFFLINE_TTL, UNKNOWN_SCOPES, dropped, granted_with_defaults};
 use super::claims::OFFLINE_ACCESS;
 use super::client::authenticate;
 use super::grants::{
@@ -145,7 +145,7 @@ impl Decision for AuthorizeDevice {
             .into());
         }
         let form = &self.presentation.form;
-        let scope = granted(on, caller.client, form.get("scope"));
+        let scope = granted_with_defaults(on, caller.client, form.get("scope"));
         if scope.is_empty() && form.get("scope").is_some() {
             return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES).into());
         }

@@ -13,7 +13,7 @@ use super::once::Once;
 use super::sealed::{self, SealedKind};
 use crate::ask::{Context, Known};
 use crate::crypto::Crypto;
-use crate::state::View;
+use crate::state::{REALM_ENDPOINTS, View};
 use crate::time::{Now, Wall};
 use crate::uri::dpop_target;
 
@@ -71,7 +71,11 @@ impl KeyProof {
         let origins = [&on.state.config.issuer].into_iter().chain(&on.state.config.certificates_at);
         let own =
             origins.filter_map(|origin| dpop_target(&format!("{}{}", origin.trim_end_matches('/'), shown.path)));
-        let is_here = own.clone().any(|own| Some(&own) == named.as_ref());
+        let is_alias = |issuer: String| {
+            let mut aliases = REALM_ENDPOINTS.iter().filter(|endpoint| endpoint.native == shown.path);
+            named.is_some() && aliases.any(|endpoint| dpop_target(&endpoint.url(&issuer)) == named)
+        };
+        let is_here = own.clone().any(|own| Some(&own) == named.as_ref()) || on.state.realm_issuers().any(is_alias);
         if jws.text("htm") != Some(shown.method) || !is_here {
             let near_miss = named.filter(|_| !is_here).and_then(|named| NearMiss::among(own, &named));
             return Err(wrong(explained!("htm and htu must match the request's method and URL", near_miss)));

@@ -8,12 +8,12 @@ use serde_json::{Map, Value, json};
 use super::claims::for_access_token;
 use super::client::{Caller, authenticate_as};
 use super::outside::{self, Outside};
-use super::pairwise;
 use super::person::{Gone, Person, person};
 use super::verify::{Flaw, Proof, VerifiedToken, verify};
 use super::{
     AccessTokenClaims, ActClaim, Audience, Confirmation, OAuthError, Presentation, UnsignedJwt, chosen, signer_for,
 };
+use super::{keycloak, pairwise};
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
 use crate::state::{AppProtocol, Client, DataKey, Namespace, View};
@@ -94,8 +94,9 @@ impl IntrospectSigned {
         let caller = self.0.presentation.names();
         let profile = on.state.get::<Client>(&caller);
         let algorithm = profile.and_then(|client| chosen(client, &client.introspection_signed_response_alg));
+        let realm_issuer = profile.and_then(|client| on.state.realm_issuer_of(client));
         let claims = json!({
-            "iss": on.state.config.issuer,
+            "iss": realm_issuer.as_ref().unwrap_or(&on.state.config.issuer),
             "aud": caller,
             "iat": on.now.wall.seconds(),
             "token_introspection": told,
@@ -231,10 +232,14 @@ impl ActiveToken {
         let owner = view.get::<Client>(&claims.client_id).zip(person.as_ref());
         let user_claims =
             owner.map(|(client, person)| for_access_token(view, client, &person.name, claims.scope.as_deref()));
+        let mut user_claims = user_claims.unwrap_or_default();
+        if let Some(client) = view.get::<Client>(&claims.client_id).filter(|client| client.is_from_keycloak()) {
+            user_claims.extend(keycloak::tokens::access_claims(view, client, &claims));
+        }
         let username =
             |person: Person| view.name_for_app(Some(caller.client), Namespace::Users, &person.name).to_owned();
         ActiveToken {
-            user_claims: user_claims.unwrap_or_default(),
+            user_claims,
             username: person.map(username).filter(|_| !hides_username(caller, &claims)),
             active: true,
             scope: claims.scope,

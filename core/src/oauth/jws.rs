@@ -68,7 +68,8 @@ impl View {
     /// Why the token is refused. After [`Flaw::UnknownKey`] a peer may have the key.
     pub fn verify_jws(&self, typ: &str, token: &str, now: Wall) -> Result<Value, Flaw> {
         let Parts { algorithm, kid, claims, signed, signature } = Parts::read(typ, token).ok_or(Flaw::Malformed)?;
-        if claims.get("iss").and_then(Value::as_str) != Some(&*self.config.issuer) {
+        let issuer = claims.get("iss").and_then(Value::as_str).unwrap_or_default();
+        if issuer != self.config.issuer && !self.realm_issuers().any(|realm| realm == issuer) {
             return Err(Flaw::ForeignIssuer);
         }
         if self.key_is_withdrawn(&kid) {
@@ -113,7 +114,11 @@ impl Parts<'_> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
         let (algorithm, kid) = jwt::named_key(typ, header)?;
-        let claims = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
+        let claims: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?;
+        // An access token in Keycloak's format has the header of an ID token.
+        if claims.get("client_id").is_some() && claims.get(jwt::CLUSTER_ISSUER).is_some() {
+            return None;
+        }
         let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
         Some(Parts { algorithm, kid, claims, signed: signed.as_bytes(), signature })
     }

@@ -1,4 +1,5 @@
 //! Access tokens as compact JWS (RFC 7515) with the profile of RFC 9068. One algorithm, one type: nothing is negotiated.
+//! The exception are tokens for apps from Keycloak, whose resource servers expect the type `JWT` and often RS256.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,6 +14,8 @@ use crate::mutants::{self, Mutant};
 pub const MAX_TOKEN_BYTES: usize = 8 << 10;
 
 const TYPE: &str = "at+jwt";
+/// The claim in which a token in Keycloak's format names the cluster's issuer.
+pub(super) const CLUSTER_ISSUER: &str = "symbolon_iss";
 const ALGORITHM: &str = "ES256";
 /// Characters of a base64url SHA-256.
 const KID_CHARS: usize = 43;
@@ -34,6 +37,10 @@ struct JoseHeader<'a> {
 pub struct AccessTokenClaims {
     /// The issuer.
     pub iss: String,
+    /// The cluster's issuer, in a token for an app from Keycloak. Nodes check it instead of `iss`, so a token can be
+    /// verified and revoked regardless of which realms a node serves at that moment.
+    #[serde(default, rename = "symbolon_iss", skip_serializing_if = "Option::is_none")]
+    pub cluster_issuer: Option<String>,
     /// The subject. With the client credentials grant, it is the client itself.
     pub sub: String,
     /// The audience.
@@ -119,7 +126,8 @@ pub(super) struct Unverified<'a> {
     pub(super) kid: String,
     pub(super) claims: AccessTokenClaims,
     pub(super) signed: &'a [u8],
-    pub(super) signature: Signature,
+    pub(super) algorithm: JwsAlgorithm,
+    pub(super) signature: Vec<u8>,
 }
 
 /// Encodes the claims and appends them to an encoded header, which gives a token without its signature.
@@ -153,12 +161,20 @@ pub(super) fn decode(token: &str) -> Option<Unverified<'_>> {
     }
     let (signed, signature) = token.rsplit_once('.')?;
     let (header, claims) = signed.split_once('.')?;
-    Some(Unverified {
-        kid: kid(header)?,
-        claims: serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok()?,
-        signed: signed.as_bytes(),
-        signature: exact(signature)?,
-    })
+    let read_claims = || serde_json::from_slice::<AccessTokenClaims>(&URL_SAFE_NO_PAD.decode(claims).ok()?).ok();
+    let (algorithm, kid, claims) = match kid(header) {
+        Some(kid) => (JwsAlgorithm::Es256, kid, read_claims()?),
+        None => {
+            let (algorithm, kid) = named_key("JWT", header)?;
+            (algorithm, kid, read_claims().filter(|claims| claims.cluster_issuer.is_some())?)
+        }
+    };
+    let signature = match algorithm {
+        JwsAlgorithm::Es256 => exact::<{ size_of::<Signature>() }>(signature)?.to_vec(),
+        JwsAlgorithm::Rs256 => URL_SAFE_NO_PAD.decode(signature).ok()?,
+        JwsAlgorithm::EdDsa | JwsAlgorithm::MlDsa44 => return None,
+    };
+    Some(Unverified { kid, claims, signed: signed.as_bytes(), algorithm, signature })
 }
 
 /// The subject that a token names; nothing of it is verified.

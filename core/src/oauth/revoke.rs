@@ -1,6 +1,7 @@
 //! Revocation (RFC 7009).
 
 use super::grants::refresh_token;
+use super::keycloak::tokens::without_envelope;
 use super::mcp::authenticate_for_tokens;
 use super::person::{person, unseal};
 use super::verify::{Flaw, Presented, Proof, verify};
@@ -30,6 +31,7 @@ impl Revoke {
         let caller = authenticate_for_tokens(on, &self.presentation)?;
         let token = self.presentation.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
+        let token = without_envelope(token);
         let void = |changes| Ok(Outcome::Done { answer: Ok(()), changes });
         // A token is treated as not from this cluster only if every node reports that it lacks the key. Then no
         // revocation has to be stored.

@@ -9,11 +9,12 @@ use zeroize::Zeroizing;
 
 use super::dpop::ProofTarget;
 use super::grants::{ALL, Grant, GrantRequest};
+use super::keycloak::tokens::RefreshEnvelope;
 use super::mcp::authenticate_for_tokens;
 use super::sealed::Unsealed;
 use super::{AccessTokenClaims, Confirmation, OAuthError, Presentation, UnsignedJwt, jwt};
 use crate::ask::{Context, Decided, Decision, Details};
-use crate::state::{Client, Signer, View};
+use crate::state::{Client, JwsSigner, Signer, View};
 use crate::time::Now;
 
 /// The path below the issuer.
@@ -35,6 +36,10 @@ pub struct Issued {
     pub(super) more: BTreeMap<String, String>,
     /// Who signs the access token.
     pub(super) signer: Signer,
+    /// The key that signs instead, if the access token has Keycloak's format.
+    pub(super) keycloak_signer: Option<JwsSigner>,
+    /// The outer form of the refresh token, for an app from Keycloak.
+    pub(super) refresh_envelope: Option<RefreshEnvelope>,
     pub(super) id_token: Option<UnsignedJwt>,
     /// The `sid` of the ID token, if the client has a back-channel logout URI.
     pub(super) session_state: Option<String>,
@@ -76,13 +81,16 @@ pub struct TokenReply {
     /// The ID token (OpenID Connect Core, section 3.1.3.3). Present only if the `openid` scope was granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_token: Option<String>,
-    /// The `sid` claim of the ID token. Present only if the client has a back-channel logout URI. Keycloak, as a broker,
-    /// matches logout tokens to its sessions by this value.
+    /// The `sid` claim of the ID token. Present only if the client has a back-channel logout URI or `keycloak_realm`.
+    /// Keycloak, as a broker, matches logout tokens to its sessions by this value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub session_state: Option<String>,
     /// The refresh token to use next. After a refresh without rotation, it is the token that was presented.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refresh_token: Option<String>,
+    /// The refresh token's remaining lifetime in seconds. Present only if the client has `keycloak_realm`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refresh_expires_in: Option<u64>,
     /// The granted authorization details (RFC 9396, section 7). Present only if the client requested them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<Map<String, Value>>")]
@@ -178,6 +186,7 @@ impl Issued {
     /// Whether signing takes so long that only a few tokens may be signed at one time.
     pub fn is_slow(&self) -> bool {
         self.id_token.as_ref().is_some_and(UnsignedJwt::is_slow)
+            || self.keycloak_signer.as_ref().is_some_and(|signer| signer.algorithm.is_slow())
     }
 
     /// The client whose ID token or access token leaves the groups of the person to userinfo, since they are too many.
@@ -202,19 +211,29 @@ impl Issued {
         more.retain(|name, _| !user_claims.contains_key(name));
         let kept = self.kept_refresh_token.map(|token| token.to_string());
         let claims = AccessTokenClaims { person: person.map(Unsealed::seal), ..self.claims };
-        let unsigned = jwt::unsigned(
-            &signer.access_header,
-            &AllClaims { claims: &claims, user_claims: &user_claims, more: &more },
-        );
+        let all = AllClaims { claims: &claims, user_claims: &user_claims, more: &more };
+        let access_token = match self.keycloak_signer {
+            Some(signer) => signer.jwt("JWT", &all).sign(),
+            None => jwt::sign(jwt::unsigned(&signer.access_header, &all), &*signer.key),
+        };
+        let (refresh_token, refresh_expires_in) =
+            match (refresh_token.map(Unsealed::seal).or(kept), self.refresh_envelope) {
+                (Some(sealed), Some(envelope)) => {
+                    let expires_in = envelope.expires_s.saturating_sub(claims.iat);
+                    (Some(envelope.wrap(&sealed, &claims)), Some(expires_in))
+                }
+                (sealed, _) => (sealed, None),
+            };
         TokenReply {
-            access_token: jwt::sign(unsigned, &*signer.key),
+            access_token,
             issued_token_type,
             token_type: Confirmation::token_type(claims.cnf.as_ref()),
             expires_in,
             scope: claims.scope,
             id_token: id_token.map(UnsignedJwt::sign),
             session_state,
-            refresh_token: refresh_token.map(Unsealed::seal).or(kept),
+            refresh_token,
+            refresh_expires_in,
             authorization_details: claims.authorization_details,
         }
     }

@@ -94,7 +94,7 @@ impl UserInfo {
         };
         let signer = signer_for(on.state, chosen(profile, &profile.userinfo_signed_response_alg))
             .map_err(|_| BearerError::NotYet)?;
-        claims.insert("iss".into(), on.state.config.issuer.as_str().into());
+        claims.insert("iss".into(), on.state.issuer_for(profile).into_owned().into());
         claims.insert("aud".into(), client.into());
         Ok(UserInfoReply::Signed(signer.jwt("JWT", &claims)))
     }

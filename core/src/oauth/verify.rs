@@ -4,7 +4,6 @@
 use std::sync::OnceLock;
 
 use super::jwt::{self, AccessTokenClaims, Unverified};
-use crate::crypto::JwsAlgorithm;
 use crate::mutants::{self, Mutant};
 use crate::state::{EntryId, KeyStage, KnownCutoffs, Subject, View, status};
 use crate::time::Wall;
@@ -82,7 +81,7 @@ impl<'a> Presented<'a> {
     /// # Errors
     /// Why the token is refused.
     pub fn judge(&self, view: &View, now: Wall, proof: &Proof) -> Result<(), Flaw> {
-        let Unverified { kid, claims, signed, signature } = &self.token;
+        let Unverified { kid, claims, signed, algorithm, signature } = &self.token;
         check_claims(view, claims, self.expires, now)?;
 
         if view.key_is_withdrawn(kid) {
@@ -93,7 +92,7 @@ impl<'a> Presented<'a> {
             return Err(Flaw::RetiredKey);
         }
         let unsigned = mutants::on(Mutant::AlgNoneAccepted) && *signature == [0; 64];
-        if !unsigned && !*proof.0.get_or_init(|| key.verify(JwsAlgorithm::Es256, signed, signature)) {
+        if !unsigned && !*proof.0.get_or_init(|| key.verify(*algorithm, signed, signature)) {
             return Err(Flaw::BadSignature);
         }
         if self.is_revoked(view) && !mutants::on(Mutant::RevocationUnread) {
@@ -133,7 +132,9 @@ pub(super) fn is_retired(view: &View, stage: KeyStage, now: Wall) -> bool {
 }
 
 fn check_claims(view: &View, claims: &AccessTokenClaims, expires: Wall, now: Wall) -> Result<(), Flaw> {
-    if claims.iss != view.config.issuer && !mutants::on(Mutant::IssuerUnchecked) {
+    if *claims.cluster_issuer.as_ref().unwrap_or(&claims.iss) != view.config.issuer
+        && !mutants::on(Mutant::IssuerUnchecked)
+    {
         return Err(Flaw::ForeignIssuer);
     }
     let skew = view.config.gossip.max_clock_drift;

@@ -52,6 +52,9 @@ impl Capability {
     /// The node evaluates HBAC rules, and never treats a Kerberos session as a fresh sign-in.
     pub const KERBEROS: Capability = Capability(17);
 
+    /// The node serves the URLs of Keycloak realms, and gives their apps Keycloak's issuer and token format.
+    pub const KEYCLOAK: Capability = Capability(21);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -68,6 +71,7 @@ impl Capability {
         Self::SAML,
         Self::MCP,
         Self::KERBEROS,
+        Self::KEYCLOAK,
     ];
 }
 

@@ -248,6 +248,24 @@ pub struct Client {
     #[n(69)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current_names: Option<bool>,
+    /// The Keycloak realm for which the app was configured. The app receives tokens in Keycloak's format, and the
+    /// realm's issuer while the settings section `keycloak` lists the realm.
+    #[n(111)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keycloak_realm: Option<String>,
+    /// The scopes that an app from Keycloak receives without requesting them. Defaults to `profile` and `email`.
+    #[n(112)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keycloak_default_scopes: Option<Vec<String>>,
+    /// The roles of users that an app from Keycloak can see, each as `ROLE`, `CLIENT:ROLE` or `CLIENT:*`. Defaults to
+    /// all roles.
+    #[n(113)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keycloak_roles: Option<Vec<String>>,
+    /// The roles in the tokens that an app from Keycloak obtains for itself, each as `ROLE` or `CLIENT:ROLE`.
+    #[n(114)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keycloak_service_roles: Option<Vec<String>>,
     /// Whether the app is protected by forward auth.
     #[n(74)]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -455,6 +473,7 @@ impl Member for Client {
             .map(|(field, address)| (field, address.as_deref().unwrap_or_default()))
             .try_for_each(|(field, address)| check_text(field, address, MAX_URI_BYTES))?;
         super::proxy_target::check(self.upstream_url.as_deref(), &self.public_paths)?;
+        self.check_keycloak_bounds()?;
         self.check_choices()
     }
 }

@@ -25,6 +25,14 @@ impl View {
                 && self.supports(*capability)
                 && self.ids(*collection, "").next().is_some()
         }) || self.ignores_kerberos(record)
+            || self.ignores_realms(record)
+    }
+
+    /// Whether the cluster serves Keycloak realms, whose apps would receive the wrong issuer from a peer's build.
+    fn ignores_realms(&self, record: &NodeRecord) -> bool {
+        !record.capabilities.contains(&Capability::KEYCLOAK)
+            && record.node != self.identity.node
+            && !self.keycloak_realms().is_empty()
     }
 
     /// Whether the cluster's settings enable Kerberos or HBAC, and a peer's build lacks them.

@@ -32,6 +32,8 @@ pub enum SectionName {
     Pages,
     /// `upstream.NAME`: one upstream provider.
     Upstream(String),
+    /// `keycloak`: the Keycloak realms whose URLs the cluster serves.
+    Keycloak,
 }
 
 /// The value of one key.
@@ -101,6 +103,7 @@ impl SectionName {
             "mail" => Some(SectionName::Mail),
             "directory" => Some(SectionName::Directory),
             "pages" => Some(SectionName::Pages),
+            "keycloak" => Some(SectionName::Keycloak),
             _ => name.strip_prefix("upstream.").filter(is_valid).map(|name| SectionName::Upstream(name.to_owned())),
         }
     }
@@ -108,7 +111,7 @@ impl SectionName {
     /// The keys that determine whose accounts a source of users reports. Empty for sections that are no such source.
     pub fn identity_keys(&self) -> &'static [&'static str] {
         match self {
-            SectionName::Mail | SectionName::Pages => &[],
+            SectionName::Mail | SectionName::Pages | SectionName::Keycloak => &[],
             SectionName::Directory => &["urls", "id"],
             SectionName::Upstream(_) => &["type", "issuer", "base_url"],
         }
@@ -126,6 +129,7 @@ impl fmt::Display for SectionName {
             SectionName::Mail => f.write_str("mail"),
             SectionName::Directory => f.write_str("directory"),
             SectionName::Pages => f.write_str("pages"),
+            SectionName::Keycloak => f.write_str("keycloak"),
             SectionName::Upstream(name) => write!(f, "upstream.{name}"),
         }
     }
@@ -188,7 +192,7 @@ impl SectionSettings {
                 (SectionName::Upstream(_), _) => {
                     (true, &["type", "issuer", "base_url", "token_endpoint", "client_id"])
                 }
-                (SectionName::Pages, _) => (false, &[]),
+                (SectionName::Pages | SectionName::Keycloak, _) => (false, &[]),
             };
             match self.first_difference(stored, binding).filter(|_| !mutants::on(Mutant::SecretFollowsServer)) {
                 _ if !is_used => {}

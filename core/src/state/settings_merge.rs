@@ -110,7 +110,7 @@ impl SectionSettings {
             ..Upstream::default()
         };
         match section {
-            SectionName::Mail | SectionName::Pages => None,
+            SectionName::Mail | SectionName::Pages | SectionName::Keycloak => None,
             SectionName::Directory => Some(Upstream {
                 name: DIRECTORY.into(),
                 issuer: DIRECTORY.into(),

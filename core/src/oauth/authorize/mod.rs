@@ -42,7 +42,7 @@ use crate::state::{Capability, Client, DenialReason, EntryId, McpClientKind, Vie
 use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
-pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped, granted};
+pub(super) use self::params::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped, granted, granted_with_defaults};
 pub(super) use self::redirect::is_same;
 
 /// An authorization code is valid for this long.

@@ -53,7 +53,8 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_wa
     if LEADING_ON.iter().any(|name| jws.claims.contains_key(*name)) {
         return Err("the request object must not contain request or request_uri");
     }
-    let is_us = |audience: &Value| audience.as_str() == Some(&on.state.config.issuer);
+    let issuer = on.state.issuer_for(client);
+    let is_us = |audience: &Value| audience.as_str().is_some_and(|it| it == issuer || it == on.state.config.issuer);
     let is_for_us = match jws.claims.get("aud") {
         Some(Value::Array(audiences)) => audiences.iter().any(is_us),
         Some(audience) => is_us(audience),
@@ -63,7 +64,7 @@ fn check(on: &Context<'_>, id: &str, client: &Client, jws: &Jws<'_>, is_under_wa
     if !is_for_us || !names("iss") || !names("client_id") {
         return Err(explained!(
             "the request object's iss and client_id must be the client ID, and its aud must be the issuer URL",
-            NearMiss::in_audience(&on.state.config.issuer, jws.claims.get("aud"))
+            NearMiss::in_audience(&issuer, jws.claims.get("aud"))
         ));
     }
     let now = on.now.wall.seconds();

@@ -8,6 +8,7 @@ use super::redirect::Redirect;
 use crate::ask::Context;
 use crate::oauth::claims::{OFFLINE_ACCESS, may_have};
 use crate::oauth::grants::{RequestedClaims, find_target};
+use crate::oauth::keycloak::scopes;
 use crate::oauth::mcp::McpRequest;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::{Form, OAuthError, details, jwt};
@@ -71,7 +72,9 @@ impl<'a> Params<'a> {
             return wrong("nonce must not exceed 1024 bytes");
         }
         let mcp = McpRequest::read(on.state, form, (&redirect.key, client), redirect.address)?;
-        let scope = mcp.as_ref().map_or_else(|| granted(on, client, form.get("scope")), |mcp| mcp.scope.clone());
+        let scope = mcp
+            .as_ref()
+            .map_or_else(|| granted_with_defaults(on, client, form.get("scope")), |mcp| mcp.scope.clone());
         if scope.is_empty() && form.get("scope").is_some() && mcp.is_none() {
             return Err(OAuthError::invalid_scope(UNKNOWN_SCOPES));
         }
@@ -165,6 +168,7 @@ fn check_kind(sent: &RawParams, client: &Client) -> Result<(), OAuthError> {
     }
     match form.get("response_mode") {
         None | Some("query" | "form_post" | "jwt" | "query.jwt" | "form_post.jwt") => Ok(()),
+        Some("fragment") if client.is_from_keycloak() => Ok(()),
         Some(_) => wrong("response_mode must be query, form_post, jwt, query.jwt or form_post.jwt"),
     }
 }
@@ -241,6 +245,11 @@ pub(in crate::oauth) fn granted(on: &Context<'_>, client: &Client, asked: Option
     names.sort_unstable();
     names.dedup();
     names.join(" ")
+}
+
+/// The scopes of a new grant: the [`granted`] ones, and the default scopes of an app from Keycloak.
+pub(in crate::oauth) fn granted_with_defaults(on: &Context<'_>, client: &Client, asked: Option<&str>) -> String {
+    granted(on, client, scopes::with_defaults(client, asked, |_| true).as_deref().or(asked))
 }
 
 /// The requested scopes that are not among the granted ones, as many as a grant has room for. The record lets a refresh

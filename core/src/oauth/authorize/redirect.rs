@@ -9,6 +9,7 @@ use crate::ask::{Context, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::oauth::Form;
 use crate::oauth::client::NOT_OAUTH;
+use crate::oauth::keycloak::wildcard;
 use crate::oauth::mcp::McpClient;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::state::{AppProtocol, Client, DataKey, McpClientKind, mcp_client_key};
@@ -60,6 +61,8 @@ pub(super) struct Redirect<'a> {
     state: Option<&'a str>,
     /// Whether the browser posts the authorization response as a form, instead of carrying it in the URL.
     by_form: bool,
+    /// Whether the response is in the fragment of the URL, which is the default of keycloak-js.
+    by_fragment: bool,
     /// Whether the answer is signed (JWT Secured Authorization Response Mode).
     is_signed: bool,
 }
@@ -82,7 +85,7 @@ impl<'a> Redirect<'a> {
         }
         let (address, is_named) = match (form.get("redirect_uri"), client.redirect_uris.as_slice()) {
             (Some(named), known) if known.iter().any(|known| is_same(client, known, named)) => (named, true),
-            (None, [only]) => (only.as_str(), false),
+            (None, [only]) if !(client.allows_wildcards() && only.ends_with('*')) => (only.as_str(), false),
             (None, _) => return Err(broken(app, "the redirect_uri parameter is missing", "").into()),
             (Some(named), _) => {
                 // The redirect URI may have been registered on another node a moment ago.
@@ -126,7 +129,19 @@ impl<'a> Redirect<'a> {
         let state = form.get("state").filter(|state| form.all("state").all(|other| other == *state));
         let mode = form.get("response_mode").unwrap_or_default();
         let (by_form, is_signed) = (mode.starts_with("form_post"), mode.ends_with("jwt"));
-        Redirect { id, key: id.into(), client, returns_errors: true, address, is_named, state, by_form, is_signed }
+        let by_fragment = mode == "fragment" && client.is_from_keycloak();
+        Redirect {
+            id,
+            key: id.into(),
+            client,
+            returns_errors: true,
+            address,
+            is_named,
+            state,
+            by_form,
+            by_fragment,
+            is_signed,
+        }
     }
 
     /// Whether the client has a stored profile.
@@ -170,9 +185,10 @@ impl<'a> Redirect<'a> {
 
     /// Returns the browser to the app with these parameters, its `state` and the issuer (RFC 9207).
     pub fn back(&self, on: &Context<'_>, parameters: &[(&'static str, &str)]) -> Authorization {
+        let issuer = on.state.issuer_for(&self.client);
         let mut all = parameters.to_vec();
         all.extend(self.state.map(|state| ("state", state)));
-        all.push(("iss", &on.state.config.issuer));
+        all.push(("iss", &issuer));
         let signed = match self.is_signed.then(|| self.signed(on, &all)) {
             Some(None) => return Authorization::NotNow("this node is not ready"),
             signed => signed.flatten(),
@@ -185,7 +201,10 @@ impl<'a> Redirect<'a> {
             return Authorization::Post { app: self.client.name.clone(), address: self.address.to_owned(), fields };
         }
         let query = serde_urlencoded::to_string(all).expect("pairs of strings make a query");
-        Authorization::Back(uri::with_query(self.address, &query))
+        Authorization::Back(match self.by_fragment {
+            true => format!("{}#{query}", self.address),
+            false => uri::with_query(self.address, &query),
+        })
     }
 }
 
@@ -203,7 +222,9 @@ impl Redirect<'_> {
 /// Whether a redirect URI is the registered one, compared character by character. On the person's own machine an app may use any port (RFC 8252,
 /// section 7.3). Many apps call that machine `localhost`, which `fapi2` does not allow, since a name can lead elsewhere.
 pub(in crate::oauth) fn is_same(client: &Client, known: &str, named: &str) -> bool {
-    known == named || without_port(client, known).is_some_and(|known| Some(known) == without_port(client, named))
+    known == named
+        || without_port(client, known).is_some_and(|known| Some(known) == without_port(client, named))
+        || client.allows_wildcards() && wildcard::matches(known, named)
 }
 
 /// How a redirect URI differs from the most similar of the `known` ones, apart from the port of a loopback address.

@@ -10,16 +10,18 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::super::claims::{GROUPS, for_access_token};
+use super::super::keycloak::{roles, tokens};
 use super::super::mcp::McpGrant;
 use super::super::near_miss::{NearMiss, explained};
 use super::super::person::Person;
 use super::super::sealed::Unsealed;
 use super::super::token::Issued;
-use super::super::{AccessTokenClaims, ActClaim, Audience, Form, OAuthError, details};
+use super::super::{AccessTokenClaims, ActClaim, Audience, Form, OAuthError, chosen, details, signer_for};
 use super::GrantRequest;
 use crate::ask::Stop;
 use crate::codec;
-use crate::state::{Client, GrantId, KnownCutoffs, MAX_ACCESS_TTL_S, Subject, View};
+use crate::crypto::JwsAlgorithm;
+use crate::state::{Client, GrantId, JwsSigner, KnownCutoffs, MAX_ACCESS_TTL_S, Subject, View};
 use crate::uri;
 
 /// The most targets (`resource`, `audience`) in one request.
@@ -111,13 +113,17 @@ pub(super) fn issue(
     scope: Option<String>,
 ) -> Result<Issued, Stop<OAuthError>> {
     let GrantRequest { on, caller, form, .. } = request;
-    let allowed = match owner {
-        Owner::Person { resources, .. } if !resources.is_empty() => resources,
-        Owner::Person { .. } | Owner::Service { .. } | Owner::Client => allowed(on.state, caller.client),
+    let with_roles =
+        |user| roles::extend_audience(on.state, (&caller.id, caller.client), user, allowed(on.state, caller.client));
+    let allowed: Cow<'_, [String]> = match owner {
+        Owner::Person { resources, .. } if !resources.is_empty() => Cow::Borrowed(*resources),
+        Owner::Person { person, .. } if caller.client.is_from_keycloak() => with_roles(Some(&*person.name)).into(),
+        Owner::Client if caller.client.is_from_keycloak() => with_roles(None).into(),
+        Owner::Person { .. } | Owner::Service { .. } | Owner::Client => allowed(on.state, caller.client).into(),
     };
     let allowed = match owner {
-        Owner::Person { person, .. } => without_barred_apps(on.state, person, allowed),
-        Owner::Service { .. } | Owner::Client => Cow::Borrowed(allowed),
+        Owner::Person { person, .. } => without_barred_apps(on.state, person, &allowed),
+        Owner::Service { .. } | Owner::Client => Cow::Borrowed(&*allowed),
     };
     let (aud, expires_in) = (audience(&*allowed, form)?, ttl_s(on.state, caller.client));
     let details = match owner {
@@ -184,7 +190,8 @@ pub(super) fn issue_within(
         }
     };
     let claims = AccessTokenClaims {
-        iss: view.config.issuer.clone(),
+        iss: view.access_token_issuer(caller.client),
+        cluster_issuer: caller.client.is_from_keycloak().then(|| view.config.issuer.clone()),
         sub: sub.to_owned(),
         aud: aud.into(),
         client_id: caller.id.to_string(),
@@ -201,16 +208,22 @@ pub(super) fn issue_within(
         cnf: bound.cloned(),
         authorization_details: details,
     };
-    let (user_claims, lacks_groups) = match owner {
+    let (mut user_claims, lacks_groups) = match owner {
         Owner::Person { person, .. } => user_claims(request, person, &claims),
         Owner::Service { .. } | Owner::Client => (Map::new(), false),
     };
+    let keycloak_signer = keycloak_signer(view, caller.client)?;
+    if keycloak_signer.is_some() {
+        user_claims.extend(tokens::access_claims(view, caller.client, &claims));
+    }
     Ok(Issued {
         claims,
         user_claims,
         person,
         more: BTreeMap::new(),
         signer: (*signer).clone(),
+        keycloak_signer,
+        refresh_envelope: None,
         id_token: None,
         session_state: None,
         lacks_groups: lacks_groups.then(|| caller.id.to_string()),
@@ -218,6 +231,12 @@ pub(super) fn issue_within(
         kept_refresh_token: None,
         issued_token_type: None,
     })
+}
+
+/// The key for the access tokens of an app from Keycloak: RS256 if its ID tokens use that, otherwise ES256.
+fn keycloak_signer(view: &View, client: &Client) -> Result<Option<JwsSigner>, OAuthError> {
+    let rsa = || chosen(client, &client.id_token_signed_response_alg).filter(|it| *it == JwsAlgorithm::Rs256.name());
+    client.is_from_keycloak().then(|| signer_for(view, rsa())).transpose()
 }
 
 /// The claims about the user that fit into a token, and whether the groups were left out. The largest claims are left
@@ -230,6 +249,7 @@ fn user_claims(request: &GrantRequest<'_>, person: &Person, token: &AccessTokenC
     }
     let used = json_bytes(token) + codec::bytes_of(person).len() * 4 / 3 + PERSON_OVERHEAD_BYTES;
     let reserved = if caller.id == view.config.tokens.password_login { PASSWORD_LOGIN_BYTES } else { 0 };
+    let reserved = reserved + if caller.client.is_from_keycloak() { tokens::RESERVED_BYTES } else { 0 };
     let mut room = MAX_PAYLOAD_BYTES.saturating_sub(used + reserved).min(MAX_USER_CLAIMS_BYTES);
     let mut sizes: Vec<(usize, String)> = claims.iter().map(|claim| (json_bytes(&claim), claim.0.clone())).collect();
     sizes.sort_unstable();

@@ -2,6 +2,8 @@
 //! stores nothing about the token.
 
 use super::super::OAuthError;
+use super::super::claims::STANDARD_SCOPES;
+use super::super::keycloak::scopes;
 use super::super::token::Issued;
 use super::access::{self, Owner};
 use super::{Grant, GrantRequest};
@@ -29,7 +31,11 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
 /// The granted scopes: all that were asked for or an error, and without a `scope` parameter all that the client may have. A client
 /// may have a scope if its profile lists it *and* the state defines it, so that removing a definition ends it for everybody.
 pub(super) fn granted(view: &View, client: &Client, asked: Option<&str>) -> Result<Option<String>, OAuthError> {
-    let is_grantable = |scope: &str| client.scopes.contains(scope) && view.get::<Scope>(scope).is_some();
+    let is_grantable = |scope: &str| {
+        client.scopes.contains(scope) && view.get::<Scope>(scope).is_some()
+            || client.is_from_keycloak() && STANDARD_SCOPES.contains(&scope)
+    };
+    let with_defaults = scopes::with_defaults(client, asked, is_grantable);
     let mut scope = String::new();
     let mut grant = |name: &str| {
         if !scope.is_empty() {
@@ -37,7 +43,7 @@ pub(super) fn granted(view: &View, client: &Client, asked: Option<&str>) -> Resu
         }
         scope.push_str(name);
     };
-    match asked {
+    match with_defaults.as_deref().or(asked) {
         None => client.scopes.iter().filter(|name| is_grantable(name)).for_each(|name| grant(name)),
         Some(asked) => {
             let names = asked.split(' ').filter(|name| !name.is_empty());

@@ -10,6 +10,8 @@ use minicbor::{Decode, Encode};
 
 use super::super::authorize::granted;
 use super::super::client::Caller;
+use super::super::keycloak::scopes;
+use super::super::keycloak::tokens::without_envelope;
 use super::super::mcp::McpGrant;
 use super::super::sealed::{SealedKind, UnsealCache, UnsealFault, Unsealed};
 use super::super::token::Issued;
@@ -105,20 +107,18 @@ pub(in crate::oauth) fn last_token_ends(sign_in: &SignIn) -> Wall {
     Wall(sign_in.ends.0.saturating_add(u64::from(MAX_ACCESS_TTL_S) * 1000))
 }
 
+/// When a refresh token that was issued at this time expires, unless it is used.
+pub(super) fn expiry(sign_in: &SignIn, issued: Wall) -> Wall {
+    sign_in.ends.min(issued.after(IDLE))
+}
+
 fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
     let invalid = OAuthError::invalid_grant;
     let presented =
         form.get("refresh_token").ok_or_else(|| OAuthError::invalid_request("refresh_token is missing"))?;
-    let refresh = open(on, presented, request.opened).map_err(|flaw| match flaw {
-        UnsealFault::Void => invalid("the refresh token is invalid or has expired").into(),
-        UnsealFault::Missing(thing) => {
-            Stop::Missing(on.state.newer(thing), invalid("no reachable node has the key to verify the refresh token"))
-        }
-    })?;
-    if refresh.client != caller.id {
-        return Err(invalid("the refresh token was issued to another client").into());
-    }
+    let presented = without_envelope(presented);
+    let refresh = open_own(on, caller, presented, request.opened)?;
     let bound = Confirmation { jkt: refresh.key.clone(), certificate: refresh.certificate.clone() };
     if bound != Confirmation::default() && request.bound != Some(&bound) {
         return Err(invalid("the refresh token is bound to a different key or certificate").into());
@@ -135,6 +135,9 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let changes = spend(on, &refresh)?;
     let mut issued = refresh.sign_in.tokens(request, grant, &scope, None)?;
     issued.refresh_token = successor(request, &refresh);
+    if let Some(envelope) = issued.refresh_envelope.as_mut().filter(|_| issued.refresh_token.is_none()) {
+        envelope.expires_s = expiry(&refresh.sign_in, refresh.issued).seconds();
+    }
     // Some clients discard their refresh token if the response has none.
     issued.kept_refresh_token = (refresh.index == 0).then(|| presented.to_owned().into());
     Ok((issued, changes))
@@ -153,12 +156,34 @@ fn narrowed(request: &GrantRequest<'_>, sign_in: &SignIn) -> Result<String, OAut
     let has = |list: &str, name: &str| list.split_whitespace().any(|listed| listed == name);
     let is_in_grant = |name: &str| has(&sign_in.scope, name) || mutants::on(Mutant::RefreshWidensScope);
     let was_dropped = |name: &str| has(sign_in.dropped_scope.as_deref().unwrap_or_default(), name);
+    let with_defaults = scopes::with_defaults(caller.client, Some(asked), is_in_grant);
+    let asked = with_defaults.as_deref().unwrap_or(asked);
     let available = granted(on, caller.client, Some(asked));
     let (kept, excess): (Vec<&str>, Vec<&str>) = available.split_whitespace().partition(|name| is_in_grant(name));
     if !excess.into_iter().all(was_dropped) || !asked.split(' ').any(is_in_grant) {
         return Err(OAuthError::invalid_scope("the requested scopes exceed those granted to the refresh token"));
     }
     Ok(kept.join(" "))
+}
+
+/// Opens a refresh token that was issued to the caller.
+fn open_own(
+    on: &Context<'_>,
+    caller: &Caller<'_>,
+    presented: &str,
+    opened: &UnsealCache,
+) -> Result<Refresh, Stop<OAuthError>> {
+    let invalid = OAuthError::invalid_grant;
+    let refresh = open(on, presented, opened).map_err(|flaw| match flaw {
+        UnsealFault::Void => invalid("the refresh token is invalid or has expired").into(),
+        UnsealFault::Missing(thing) => {
+            Stop::Missing(on.state.newer(thing), invalid("no reachable node has the key to verify the refresh token"))
+        }
+    })?;
+    if refresh.client != caller.id {
+        return Err(invalid("the refresh token was issued to another client").into());
+    }
+    Ok(refresh)
 }
 
 /// Opens a refresh token. If the key that signed it is gone, the redemption of its code proves that it is genuine: all
@@ -239,7 +264,24 @@ pub(in crate::oauth) fn revoke(
     if client != caller.id {
         return Err(OAuthError::invalid_grant("the token was issued to another client"));
     }
+    Ok(Ok(vec![revocation(GrantId(grant), &sign_in)]))
+}
+
+/// The session of a refresh token that was not revoked and has not expired, and the change that ends its grant.
+pub(in crate::oauth) fn end(
+    on: &Context<'_>,
+    caller: &Caller<'_>,
+    token: &str,
+    opened: &UnsealCache,
+) -> Result<([u8; 16], Change), Stop<OAuthError>> {
+    let Refresh { grant, sign_in, issued, .. } = open_own(on, caller, without_envelope(token), opened)?;
+    if on.state.is_over(GrantId(grant)) || on.state.has_expired(expiry(&sign_in, issued), on.now.wall) {
+        return Err(OAuthError::invalid_grant("the refresh token is invalid or has expired").into());
+    }
+    Ok((sign_in.sid, revocation(GrantId(grant), &sign_in)))
+}
+
+fn revocation(grant: GrantId, sign_in: &SignIn) -> Change {
     let owner = Some(Subject::User(&sign_in.user).entry());
-    let expiry = last_token_ends(&sign_in);
-    Ok(Ok(vec![Change::Enter { entry: GrantId(grant).entry(), value: GrantId::over(), expiry, owner }]))
+    Change::Enter { entry: grant.entry(), value: GrantId::over(), expiry: last_token_ends(sign_in), owner }
 }

@@ -6,13 +6,15 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::super::claims::{ClaimsFor, GROUPS, OFFLINE_ACCESS, fills_id_tokens};
+use super::super::keycloak::roles;
+use super::super::keycloak::tokens::{self, RefreshEnvelope};
 use super::super::mcp::McpGrant;
 use super::super::person::Person;
 use super::super::rp_logout::session_at;
 use super::super::token::Issued;
 use super::super::{OAuthError, UnsignedJwt, chosen, pairwise, signer_for};
-use super::GrantRequest;
 use super::access::{self, Owner};
+use super::{GrantRequest, refresh_token};
 use crate::ask::{Context, Stop};
 use crate::login::Session;
 use crate::login::session::amr;
@@ -227,7 +229,23 @@ impl SignIn {
                 issued.lacks_groups = Some(request.caller.id.to_string());
             }
         }
+        if request.caller.client.is_from_keycloak() {
+            self.add_keycloak_session(request, nonce, &mut issued);
+        }
         Ok(issued)
+    }
+
+    /// Names the session in the response, the access token and the refresh token, as Keycloak does.
+    fn add_keycloak_session(&self, request: &GrantRequest<'_>, nonce: Option<&str>, issued: &mut Issued) {
+        let sid = session_at(self.sid, &request.caller.id);
+        let claims = tokens::session_claims(&sid, nonce);
+        issued.user_claims.extend(claims.clone());
+        issued.user_claims.insert("auth_time".into(), self.authenticated.seconds().into());
+        issued.user_claims.insert("acr".into(), CLASSES[usize::from(self.is_mfa())].into());
+        issued.session_state = Some(sid);
+        // The password login has no client request, and its own kind of refresh token.
+        let expires_s = refresh_token::expiry(self, request.on.now.wall).seconds();
+        issued.refresh_envelope = request.presentation.map(|_| RefreshEnvelope { claims, expires_s });
     }
 
     /// Whether the session was ended. An app with the scope `offline_access` outlives it.
@@ -246,8 +264,13 @@ impl SignIn {
         let scopes: Vec<&str> = scope.split(' ').filter(|_| fills_id_tokens(client)).collect();
         let mut told =
             ClaimsFor { view: request.on.state, client: Some(client), scopes: &scopes, named }.of(&self.user);
+        let is_too_long =
+            |told: &Map<String, Value>| serde_json::to_string(told).is_ok_and(|text| text.len() > MAX_TOLD_BYTES);
+        if client.is_from_keycloak() && is_too_long(&told) {
+            told.retain(|name, _| !roles::CLAIMS.contains(&name.as_str()));
+        }
         let may_shrink = told.contains_key(GROUPS) && !named.iter().any(|name| name == GROUPS);
-        let is_long = may_shrink && serde_json::to_string(&told).is_ok_and(|text| text.len() > MAX_TOLD_BYTES);
+        let is_long = may_shrink && is_too_long(&told);
         if is_long {
             told.remove(GROUPS);
         }
@@ -260,21 +283,26 @@ impl SignIn {
         sub: &str,
         nonce: Option<&str>,
         expires_in: u64,
-        told: Map<String, Value>,
+        mut told: Map<String, Value>,
     ) -> Result<UnsignedJwt, OAuthError> {
         let GrantRequest { on, caller, .. } = request;
         let signer = signer_for(on.state, chosen(caller.client, &caller.client.id_token_signed_response_alg))?;
         let now = on.now.wall.seconds();
         let client = caller.client;
         let hears_of_logout = client.backchannel_logout_uri.is_some() || !client.post_logout_redirect_uris.is_empty();
+        if client.is_from_keycloak() {
+            told.extend(tokens::session_claims(&session_at(self.sid, &caller.id), None));
+            told.extend([("azp".to_owned(), caller.id.to_string().into()), ("typ".to_owned(), "ID".into())]);
+        }
+        let issuer = on.state.issuer_for(client);
         let claims = IdClaims {
-            iss: &on.state.config.issuer,
+            iss: &issuer,
             sub,
             aud: &caller.id,
             exp: now.saturating_add(expires_in),
             iat: now,
             auth_time: self.authenticated.seconds(),
-            sid: hears_of_logout.then(|| session_at(self.sid, &caller.id)),
+            sid: (hears_of_logout && !client.is_from_keycloak()).then(|| session_at(self.sid, &caller.id)),
             acr: CLASSES[usize::from(self.is_mfa())],
             amr: &self.amr,
             nonce,

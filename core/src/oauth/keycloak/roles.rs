@@ -1,0 +1,84 @@
+//! Keycloak's claims `realm_access` and `resource_access`, which are derived from two custom claims.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value, json};
+
+use crate::state::{Client, View};
+
+/// The custom claim that lists realm roles.
+const REALM_ROLES: &str = "realm_roles";
+/// The custom claim that lists client roles, each as `CLIENT:ROLE`.
+const CLIENT_ROLES: &str = "client_roles";
+/// The claims in which an app receives roles.
+pub(in crate::oauth) const CLAIMS: [&str; 2] = ["realm_access", "resource_access"];
+
+/// The most bytes that client roles add to a token's audience.
+const MAX_AUDIENCE_BYTES: usize = 1024;
+
+/// A role with its client ID, which is empty for a realm role.
+type Role<'a> = (&'a str, &'a str);
+
+/// Replaces the custom claims that store a user's roles by those roles that the app may see, in Keycloak's format.
+pub(in crate::oauth) fn add_for_user(view: &View, client: &Client, user: &str, claims: &mut Map<String, Value>) {
+    let values = |name: &'static str| view.own_claims(user).filter_map(move |own| own.values.get(name)).flatten();
+    let of_realm = values(REALM_ROLES).map(|role| ("", role.as_str()));
+    let of_clients = values(CLIENT_ROLES).map(|role| parse(view, role)).filter(|(owner, _)| !owner.is_empty());
+    let visible: Option<Vec<Role<'_>>> =
+        client.keycloak_roles.as_ref().map(|roles| roles.iter().map(|role| parse(view, role)).collect());
+    let is_visible = |role: &Role<'_>| {
+        let includes = |(owner, name): &Role<'_>| *owner == role.0 && (*name == "*" || *name == role.1);
+        visible.as_ref().is_none_or(|visible| visible.iter().any(includes))
+    };
+    claims.retain(|name, _| name != REALM_ROLES && name != CLIENT_ROLES && !CLAIMS.contains(&name.as_str()));
+    claims.extend(render(of_realm.chain(of_clients).filter(is_visible)));
+}
+
+/// The role claims of the tokens that an app obtains for itself.
+pub(super) fn of_service(view: &View, client: &Client) -> Map<String, Value> {
+    render(client.keycloak_service_roles.iter().flatten().map(|role| parse(view, role)))
+}
+
+/// An audience with the other clients in which the user has a role that the app may see, as Keycloak resolves it.
+/// Without a user, the app's own roles count.
+pub(in crate::oauth) fn extend_audience(
+    view: &View,
+    (id, client): (&str, &Client),
+    user: Option<&str>,
+    audience: &[String],
+) -> Vec<String> {
+    let mut claims = Map::new();
+    match user {
+        Some(user) => add_for_user(view, client, user, &mut claims),
+        None => claims = of_service(view, client),
+    }
+    let owners = claims.get(CLAIMS[1]).and_then(Value::as_object).into_iter().flat_map(Map::keys);
+    let (mut all, mut room) = (audience.to_vec(), MAX_AUDIENCE_BYTES);
+    for owner in owners.filter(|owner| *owner != id && !audience.contains(owner)) {
+        let Some(rest) = room.checked_sub(owner.len() + r#""","#.len()) else { break };
+        room = rest;
+        all.push(owner.clone());
+    }
+    all
+}
+
+/// Splits `CLIENT:ROLE`. Both parts may contain colons, so the longest prefix that is a client ID takes precedence
+/// over the first colon.
+fn parse<'a>(view: &View, text: &'a str) -> Role<'a> {
+    let is_client = |at: &usize| view.get::<Client>(&text[..*at]).is_some();
+    let colon = text.rmatch_indices(':').map(|(at, _)| at).find(is_client).or_else(|| text.find(':'));
+    colon.map_or(("", text), |at| (&text[..at], &text[at + 1..]))
+}
+
+fn render<'a>(roles: impl Iterator<Item = Role<'a>>) -> Map<String, Value> {
+    let mut by_owner: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (owner, role) in roles {
+        by_owner.entry(owner).or_default().insert(role);
+    }
+    let mut by_owner: Map<String, Value> =
+        by_owner.into_iter().map(|(owner, roles)| (owner.to_owned(), json!({ "roles": roles }))).collect();
+    let of_realm = by_owner.remove("");
+    let of_clients = (!by_owner.is_empty()).then_some(Value::Object(by_owner));
+    let claims = CLAIMS.into_iter().zip([of_realm, of_clients]);
+    claims.filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
+}

@@ -1,0 +1,25 @@
+//! Keycloak's default client scopes, which an app receives without requesting them.
+
+use crate::state::Client;
+
+/// The default scopes of an app that does not list its own.
+const DEFAULTS: [&str; 2] = ["email", "profile"];
+/// Built-in scopes that Keycloak accepts in requests, but never lists in tokens or responses.
+const UNLISTED: [&str; 5] = ["acr", "basic", "roles", "service_account", "web-origins"];
+
+/// The `scope` parameter of an app from Keycloak, with those of its default scopes that satisfy `is_available`. `None`
+/// for other apps.
+pub(in crate::oauth) fn with_defaults(
+    client: &Client,
+    requested: Option<&str>,
+    is_available: impl Fn(&str) -> bool,
+) -> Option<String> {
+    client.keycloak_realm.as_ref()?;
+    let mut defaults: Vec<&str> = match &client.keycloak_default_scopes {
+        Some(scopes) => scopes.iter().map(String::as_str).collect(),
+        None => DEFAULTS.to_vec(),
+    };
+    defaults.retain(|name| is_available(name));
+    let names = requested.unwrap_or_default().split(' ').chain(defaults);
+    Some(names.filter(|name| !name.is_empty() && !UNLISTED.contains(name)).collect::<Vec<_>>().join(" "))
+}

@@ -1,0 +1,57 @@
+//! The claims and the outer form that Keycloak's libraries expect of tokens.
+
+use serde_json::{Map, Value};
+
+use super::roles;
+use crate::oauth::{AccessTokenClaims, Confirmation, jwt};
+use crate::state::{Client, View};
+
+/// The room in an access token for the claims that this module adds, and for an RSA signature.
+pub(in crate::oauth) const RESERVED_BYTES: usize = 1280;
+/// The longest nonce that is repeated in access and refresh tokens, where keycloak-js before version 24 checks it.
+const MAX_NONCE_BYTES: usize = 64;
+/// The encoded header `{"alg":"HS256","typ":"JWT"}`, which Keycloak's refresh tokens have.
+const REFRESH_HEADER: &str = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9";
+
+/// The claims that an access token has in addition to those about its user.
+pub(in crate::oauth) fn access_claims(view: &View, client: &Client, token: &AccessTokenClaims) -> Map<String, Value> {
+    let is_clients_own = token.sub == token.client_id && token.grant.is_none() && token.origin.is_none();
+    let mut claims = if is_clients_own { roles::of_service(view, client) } else { Map::new() };
+    if is_clients_own && token.scope.as_deref().unwrap_or_default().split(' ').any(|scope| scope == "profile") {
+        let name = format!("service-account-{}", token.client_id.to_lowercase());
+        claims.insert("preferred_username".into(), name.into());
+    }
+    claims.insert("azp".into(), token.client_id.as_str().into());
+    claims.insert("typ".into(), Confirmation::token_type(token.cnf.as_ref()).into());
+    claims
+}
+
+/// The claims that tie a token to the user's session and sign-in.
+pub(in crate::oauth) fn session_claims(sid: &str, nonce: Option<&str>) -> Map<String, Value> {
+    let nonce = nonce.filter(|nonce| nonce.len() <= MAX_NONCE_BYTES).map(|nonce| ("nonce", nonce));
+    let claims = [("sid", sid), ("session_state", sid)].into_iter().chain(nonce);
+    claims.map(|(name, value)| (name.to_owned(), value.into())).collect()
+}
+
+/// Gives a refresh token the form of a JWT, because keycloak-js and other libraries decode it. The sealed token takes
+/// the place of the signature. Nodes never read the claims.
+pub(in crate::oauth) struct RefreshEnvelope {
+    pub claims: Map<String, Value>,
+    /// When the token expires, in seconds since the Unix epoch.
+    pub expires_s: u64,
+}
+
+impl RefreshEnvelope {
+    pub fn wrap(mut self, sealed: &str, token: &AccessTokenClaims) -> String {
+        let texts = [("typ", "Refresh"), ("iss", &token.iss), ("sub", &token.sub), ("azp", &token.client_id)];
+        self.claims.extend(texts.map(|(name, value)| (name.to_owned(), value.into())));
+        self.claims.extend([("iat".to_owned(), token.iat.into()), ("exp".to_owned(), self.expires_s.into())]);
+        format!("{}.{sealed}", jwt::unsigned(REFRESH_HEADER, &self.claims))
+    }
+}
+
+/// The sealed token within a [`RefreshEnvelope`]. Any other text is returned unchanged.
+pub(in crate::oauth) fn without_envelope(token: &str) -> &str {
+    let rest = token.strip_prefix(REFRESH_HEADER).and_then(|rest| rest.strip_prefix('.'));
+    rest.and_then(|rest| rest.split_once('.')).map_or(token, |(_, sealed)| sealed)
+}
