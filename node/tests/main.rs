@@ -61,6 +61,7 @@ mod init;
 mod invitation_links;
 mod invited;
 mod kerberos_sign_in;
+mod keycloak_urls;
 mod ldap_server;
 mod link_journeys;
 mod lost_files;

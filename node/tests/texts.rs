@@ -77,12 +77,13 @@ fn the_english_file_has_each_key_that_pages_know_and_no_other() {
 const SAME: &[(&str, &str)] = &[
     (
         "de",
-        "App, Apps, Apps: {count}, Browser, Claim, Code, Logo, Name, Passkey, Passkeys, Scope, Scopes, Status, {time} UTC",
+        "App, Apps, Apps: {count}, Browser, Claim, Code, Keycloak, Logo, Name, Passkey, Passkeys, Realms, \
+         Scope, Scopes, Status, {time} UTC",
     ),
     (
         "fr",
-        "Action, Actions, Claim, Code, Date, Description, Invitations, Logo, Menu, Pages, Scope, Scopes, Service, Sessions, \
-         Site, Type, active, minutes, {day} {month} {year}, {time} UTC",
+        "Action, Actions, Claim, Code, Date, Description, Invitations, Keycloak, Logo, Menu, Pages, Realms, Scope, \
+         Scopes, Service, Sessions, Site, Type, active, minutes, {day} {month} {year}, {time} UTC",
     ),
 ];
 

@@ -41,6 +41,17 @@ const UPLOADS: [(&str, Upload, &str); 3] = [
     ),
 ];
 
+/// The keys of the section `keycloak`, which a node's configuration cannot set: all nodes must use the same issuers.
+const KEYCLOAK: [(&str, OptionKind, &str); 2] = [
+    ("realms", OptionKind::List, "Names of the Keycloak realms whose URLs the nodes serve."),
+    (
+        "base_url",
+        OptionKind::Text,
+        "The part of Keycloak's issuer URL before `/realms`, such as `https://sso.example.org/auth`. Defaults to the \
+         origin of the cluster's issuer URL.",
+    ),
+];
+
 /// One key of a section.
 #[derive(Clone, Copy, Debug)]
 pub struct Field {
@@ -75,6 +86,12 @@ pub fn fields(section: &SectionName) -> Vec<Field> {
     if let SectionName::Upstream(_) = section {
         let known = upstreams::FIELDS.iter().filter(|field| field.key != "name");
         return known.filter_map(|it| Field::of(table, it.key, it.kind, it.default, it.meaning)).collect();
+    }
+    if *section == SectionName::Keycloak {
+        return KEYCLOAK
+            .into_iter()
+            .filter_map(|(key, kind, about)| Field::of(table, key, kind, None, about))
+            .collect();
     }
     let of_option = |option: &'static options::Opt| {
         let key = option.key.strip_prefix(table)?.strip_prefix('.')?;

@@ -66,6 +66,11 @@ pub(crate) fn normalize(section: &SectionName, settings: &mut SectionSettings) -
                 *items = normalized.map_err(|problem| Invalid::new("groups", problem))?;
             }
         }
+        SectionName::Keycloak => {
+            if let Some(SettingValue::Text(base)) = settings.values.get_mut("base_url") {
+                base.truncate(base.trim_end_matches('/').len().max(1));
+            }
+        }
         SectionName::Mail | SectionName::Pages => {}
     }
     remove_defaults(section, settings);
@@ -89,7 +94,8 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
     // Without allowed groups, GitHub requires an explicit choice.
     let is_open_github = settings.text("type") == "github" && settings.list("allowed_groups").is_empty();
     for field in fields(section).into_iter().filter(|field| !(is_open_github && field.key == "new_users")) {
-        let default = if field.key == "base_url" { Given::Text(GITHUB.to_owned()) } else { field.default_given() };
+        let is_github_url = field.key == "base_url" && matches!(section, SectionName::Upstream(_));
+        let default = if is_github_url { Given::Text(GITHUB.to_owned()) } else { field.default_given() };
         let is_default = |value: &SettingValue| [default, field.default_given()].contains(&value.clone().into());
         if settings.values.get(field.key).is_some_and(is_default) {
             settings.values.remove(field.key);
@@ -127,6 +133,7 @@ pub(super) fn table_of(section: &SectionName) -> &'static str {
         SectionName::Mail => "mail",
         SectionName::Directory => "directory",
         SectionName::Pages => "pages",
+        SectionName::Keycloak => "keycloak",
         SectionName::Upstream(_) => upstreams::SECTION,
     }
 }
@@ -139,6 +146,9 @@ pub(crate) fn parse(section: &SectionName, settings: &SectionSettings) -> Result
     let (mut parsed, given) = (Settings::blank(), given_values(section, settings)?);
     if let SectionName::Upstream(name) = section {
         return parse_upstream(name, given, &mut parsed).map(|()| parsed);
+    }
+    if *section == SectionName::Keycloak {
+        return settings.check_keycloak().map(|()| parsed);
     }
     let prefix = format!("{}.", table_of(section));
     for option in options::all() {

@@ -37,7 +37,7 @@ use self::admin::{bearer, input, operator, trail};
 use self::login::{forgot, guesses, link, people, second_step, session, upstream};
 use self::middleware::routing::Routes;
 use self::middleware::{cors, error, front, limit, origin};
-use self::oauth::{device, password_login, public, register, signing_queue};
+use self::oauth::{device, keycloak, password_login, public, register, signing_queue};
 use self::ops::{authority, setup};
 use self::pages::{branding, mails};
 use self::peer::{gossip, join, kerberos, pod, query, secret, uploads};
@@ -227,8 +227,10 @@ impl server::Respond for Responder {
     fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Pending<Response<Body>> {
         Box::pin(async move {
             front::lead(&self.app, &mut request);
+            let is_open_realm = keycloak::rewrite(&self.app, &mut request);
+            let realm_cors = is_open_realm.then(|| cors::Credentialed::of(&request));
             let route = Route::of(request.uri().path());
-            let is_open = cors::is_open(request.uri().path());
+            let is_open = is_open_realm || cors::is_open(request.uri().path());
             let began = self.app.clock.micros();
             let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
             let reader = (!is_check && error::is_for_people(request.headers()))
@@ -252,6 +254,9 @@ impl server::Respond for Responder {
             if is_open {
                 cors::allow(response.headers_mut());
             }
+            if let Some(realm_cors) = realm_cors {
+                realm_cors.allow(response.headers_mut());
+            }
             response.headers_mut().insert(DATE, date(self.app.now()));
             let micros = self.app.clock.micros().saturating_sub(began);
             self.app.meters.request(route, response.status().as_u16(), micros);
@@ -269,6 +274,7 @@ pub fn route_list() -> Vec<(hyper::Method, String)> {
 fn routes(app: Option<&Arc<App>>) -> Routes {
     Routes::new()
         .merge(public::routes(app))
+        .merge(keycloak::routes())
         .merge(register::routes())
         .merge(session::routes())
         .merge(people::routes())

@@ -350,13 +350,16 @@ texts! {
         withdraw_key(node), withdraw_lead(node), withdraw_why, withdraw_it, cancel, key_replaced, key_withdrawn
     }
     settings_tabs: SettingsTabs {
-        title, site, mail, providers, directory, policies, tokens
+        title, site, mail, providers, directory, policies, keycloak, tokens
     }
     settings: SettingsTexts {
         test, advanced, remove, remove_final, not_saved, sign_in_again(link), test_passed, test_failed, results,
         result, passed, failed, unreachable, unsupported, secret_set, secret_unset, entered, secret_expired,
         same_users, same_users_help, same_users_required, read_only(node), presets, set_up(product), example(value),
         step, step_lead, step_do, no_mail(link)
+    }
+    settings_keycloak: SettingsKeycloak {
+        lead, realms, realms_help, base_url, base_url_help
     }
     settings_site: SettingsSite {
         lead, name, name_help, logo, logo_help, accent, accent_help, help, help_help

@@ -83,6 +83,7 @@ impl Route {
             "/api/gossip/sync" => Route::Sync,
             _ if path.starts_with("/forward-auth/") => Route::ForwardAuth,
             _ if path.starts_with("/.well-known/") => Route::Discovery,
+            _ if path.starts_with("/realms/") && path.contains("/.well-known/") => Route::Discovery,
             "/api/login" | "/api/refresh" => Route::Session,
             _ if path.starts_with("/api/auth/") => Route::Session,
             _ if path.starts_with("/api/admin/") => Route::Admin,

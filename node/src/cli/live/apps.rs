@@ -11,7 +11,7 @@ use super::fields::FOR;
 use super::protocol_apps::{self, AddArguments, RegisteredApp};
 use super::reach::{Reach, RemoteNode, segment};
 use super::recipes::found;
-use super::settings::{common_values, notes, print_filled, print_settings};
+use super::settings::{common_values, notes, print_filled, print_settings, use_realm_urls};
 use super::{Applied, WaitArgs, change, clients, holders, made, show};
 use crate::cli::Failure;
 use symbolon_server::net::dial::Target;
@@ -358,6 +358,7 @@ async fn settings(node: &RemoteNode, reach: &Reach, name: &str, way: Option<Stri
     let addresses = chosen.remove("address").unwrap_or_default();
     let addresses: Vec<String> = addresses.split_whitespace().map(str::to_owned).collect();
     let mut values = common_values(node, reach, &addresses).await?;
+    use_realm_urls(node, &reply.json, &mut values).await?;
     let Some(recipe) = chosen.remove("recipe") else {
         check_no_format(name, way.as_deref())?;
         values.insert("id".into(), name.to_owned());

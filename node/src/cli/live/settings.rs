@@ -145,6 +145,16 @@ pub(super) async fn common_values(node: &RemoteNode, reach: &Reach, addresses: &
     Ok(values::common(&metadata.json, name, addresses))
 }
 
+/// Replaces the cluster's URLs by those of the app's Keycloak realm, if the cluster serves one for it.
+pub(super) async fn use_realm_urls(node: &RemoteNode, client: &Value, values: &mut Values) -> Result<(), Failure> {
+    let Some(realm) = client["keycloak_realm"].as_str() else { return Ok(()) };
+    let metadata = node.answer(("GET", &format!("/realms/{realm}/.well-known/openid-configuration")), None).await?;
+    if metadata.status == 200 {
+        values.extend(values::common(&metadata.body, values.get("place").cloned(), &[]));
+    }
+    Ok(())
+}
+
 /// The site name in the cluster-wide settings. A node of an older release has none.
 async fn cluster_site_name(node: &RemoteNode) -> Option<String> {
     let reply = node.ask(("GET", "/api/admin/settings/pages"), None).await.ok()?;

@@ -74,7 +74,8 @@ pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
     let describe = |name: SectionName| app.settings.describe(&name);
     let fixed = [SectionName::Mail, SectionName::Directory, SectionName::Pages].into_iter().filter_map(describe);
     let providers = app.settings.provider_sections().into_iter().filter_map(describe);
-    fixed.chain([policies::section(app)]).chain(providers).collect()
+    let keycloak = describe(SectionName::Keycloak).filter(|section| section.source == "cluster");
+    fixed.chain([policies::section(app)]).chain(keycloak).chain(providers).collect()
 }
 
 /// One section, as it applies on this node.
@@ -147,8 +148,8 @@ async fn save_all(
 }
 
 fn section_name(name: &str) -> Result<SectionName, ApiError> {
-    let problem = "unknown section; use mail, directory, pages, policies or upstream.NAME, where NAME has 1 to 32 \
-                   lowercase letters, digits or hyphens";
+    let problem = "unknown section; use mail, directory, pages, policies, keycloak or upstream.NAME, where NAME has \
+                   1 to 32 lowercase letters, digits or hyphens";
     SectionName::parse(name).ok_or_else(|| ApiError::new(404, "not_found", problem))
 }
 

@@ -73,7 +73,9 @@ async fn check_in_time(app: &App, candidate: &Candidate, user: Option<String>, t
             (Some(mail), _, _) => check_mail(app, mail, to).await,
             (_, Some(directory), _) => check_directory(app, directory, user).await,
             (_, _, Some(upstream)) => Ok(check_upstream(app, &upstream).await),
-            _ if *candidate.section() == SectionName::Pages => Ok(only(Ok(VALID.to_owned()))),
+            _ if matches!(candidate.section(), SectionName::Pages | SectionName::Keycloak) => {
+                Ok(only(Ok(VALID.to_owned())))
+            }
             _ => Err(NOT_CONFIGURED.to_owned()),
         }
     };

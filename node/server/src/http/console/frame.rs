@@ -82,7 +82,7 @@ struct Toast<'a> {
 #[template(path = "console/settings/tabs.html")]
 struct SettingsTabs<'a> {
     frame: &'a Frame,
-    tabs: [Tab<'a>; 6],
+    tabs: [Tab<'a>; 7],
 }
 
 struct Tab<'a> {
@@ -144,6 +144,7 @@ impl Frame {
             ("/ui/settings/providers", text.providers()),
             ("/ui/settings/directory", text.directory()),
             ("/ui/settings/policies", text.policies()),
+            ("/ui/settings/keycloak", text.keycloak()),
             ("/ui/settings/tokens", text.tokens()),
         ];
         SettingsTabs { frame: self, tabs: tabs.map(|(path, label)| Tab { path, label, is_current: path == current }) }

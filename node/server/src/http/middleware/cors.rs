@@ -1,12 +1,16 @@
-//! Cross-origin resource sharing (CORS) for apps that run in a browser. The open endpoints ignore cookies and never
-//! allow credentials, so a page learns only what any program could request.
+//! Cross-origin resource sharing (CORS) for apps that run in a browser. The open endpoints ignore cookies, so a page
+//! learns only what any program could request. They allow credentials only at the URLs of Keycloak realms.
+
+use std::sync::Arc;
 
 use axum::response::IntoResponse;
 use hyper::header::{
-    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, HeaderValue,
+    ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS,
+    ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE,
+    ACCESS_CONTROL_REQUEST_HEADERS, HeaderValue, ORIGIN, VARY,
 };
-use hyper::{HeaderMap, StatusCode};
+use hyper::{HeaderMap, Request, StatusCode};
+use symbolon_core::oauth::ClientCertificate;
 
 /// The open endpoints, besides well-known documents and the registrations of clients.
 const ENDPOINTS: [&str; 8] =
@@ -24,6 +28,34 @@ pub(in crate::http) fn allow(headers: &mut HeaderMap) {
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     let exposed = HeaderValue::from_static("dpop-nonce, www-authenticate, retry-after");
     headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
+}
+
+/// The headers of a request that its response repeats if credentials are allowed. keycloak-js sends token requests
+/// with credentials, for which browsers accept no wildcards.
+pub(in crate::http) struct Credentialed {
+    origin: Option<HeaderValue>,
+    headers: Option<HeaderValue>,
+}
+
+impl Credentialed {
+    pub(in crate::http) fn of<B>(request: &Request<B>) -> Credentialed {
+        // Unlike a cookie, a client certificate that a browser presents has an effect on these endpoints.
+        let has_certificate = request.extensions().get::<Arc<ClientCertificate>>().is_some();
+        let header = |name| request.headers().get(name).cloned();
+        let origin = header(ORIGIN).filter(|_| !has_certificate);
+        Credentialed { origin, headers: header(ACCESS_CONTROL_REQUEST_HEADERS) }
+    }
+
+    /// Replaces the wildcards that [`allow`] and [`preflight`] have set.
+    pub(in crate::http) fn allow(self, response: &mut HeaderMap) {
+        response.append(VARY, HeaderValue::from_static("origin"));
+        let Some(origin) = self.origin else { return };
+        response.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+        response.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
+        if let Some(headers) = self.headers {
+            response.insert(ACCESS_CONTROL_ALLOW_HEADERS, headers);
+        }
+    }
 }
 
 /// Answers a preflight request. The wildcard allows any request header except `Authorization`, which must be named.

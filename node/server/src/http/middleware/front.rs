@@ -60,6 +60,11 @@ pub(in crate::http) fn lead<B>(app: &App, request: &mut Request<B>) {
         return;
     }
     let Some(path) = meant(request.uri().path(), &app.handle.view().config.issuer) else { return };
+    set_path(request, &path);
+}
+
+/// Replaces the path of a request, and keeps its query.
+pub(in crate::http) fn set_path<B>(request: &mut Request<B>, path: &str) {
     let mut parts = request.uri().clone().into_parts();
     let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
     parts.path_and_query = format!("{path}{query}").parse().ok();

@@ -2,6 +2,7 @@
 
 pub(super) mod backchannel_logout;
 pub(super) mod device;
+pub(super) mod keycloak;
 pub(super) mod password_login;
 pub(super) mod public;
 pub(super) mod register;

@@ -289,7 +289,7 @@ pub(in crate::http) fn fail(app: &App, error: OAuthError) -> Response {
     OAuthFailure { error, realm }.into_response()
 }
 
-fn cacheable(body: impl Into<Body>, view: &View, content_type: &'static str) -> Response {
+pub(super) fn cacheable(body: impl Into<Body>, view: &View, content_type: &'static str) -> Response {
     let mut response = Response::new(body.into());
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));

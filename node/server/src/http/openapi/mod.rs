@@ -6,6 +6,7 @@ mod api_tokens;
 mod app_passwords;
 mod apps;
 mod derived;
+mod keycloak;
 mod operation;
 mod ops;
 mod page;
@@ -51,6 +52,12 @@ fn document(app: &App) -> Value {
             apps::registration(),
         ),
         ("SAML", "The SAML 2.0 identity provider. Each app has its own endpoints.", saml::identity_provider()),
+        (
+            "Keycloak realms",
+            "The URLs of the realms in the settings section `keycloak`, also with the prefix `/auth`. Each realm's \
+             discovery document lists its aliases of the other endpoints.",
+            keycloak::realms(),
+        ),
         ("Resource servers", "Validate the tokens that clients present.", apps::resource_servers()),
         (
             "Administrators",

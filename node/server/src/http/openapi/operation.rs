@@ -253,6 +253,7 @@ fn meaning(status: u16) -> &'static str {
         202 => "Accepted.",
         204 => "Success, with no response body.",
         303 => "Redirect to the URL in the Location header.",
+        307 => "Send the same request to the URL in the Location header.",
         400 => "The request is invalid. The response describes the problem.",
         401 => "Credentials are missing, invalid or expired.",
         403 => "The caller is not permitted to perform this operation.",

@@ -24,7 +24,7 @@ pub(super) fn operations() -> Vec<Operation> {
         get("/api/admin/settings", "Lists the settings that apply on this node, without secrets.")
             .by(Admin)
             .gives(200, response::<SettingsList>()),
-        get(one, "Returns the section `mail`, `directory`, `pages`, `policies` or `upstream.NAME`, without secrets.")
+        get(one, "Returns a section, such as `mail`, `policies`, `keycloak` or `upstream.NAME`, without secrets.")
             .by(Admin)
             .fails(&[404])
             .gives(200, response::<SettingsSection>()),

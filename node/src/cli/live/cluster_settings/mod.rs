@@ -15,7 +15,7 @@ use super::{WaitArgs, change, change_or, made, show};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/settings";
-const SECTION_HELP: &str = "The section: mail, directory, pages, policies, or upstream.NAME for a provider";
+const SECTION_HELP: &str = "The section: mail, directory, pages, policies, keycloak, or upstream.NAME for a provider";
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum SettingsCommand {

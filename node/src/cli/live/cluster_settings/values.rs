@@ -130,8 +130,8 @@ impl Keys {
         }
         SectionName::parse(section).map(|name| Keys(settings::fields(&name))).ok_or_else(|| {
             Failure::Usage(format!(
-                "unknown section {section:?}: use mail, directory, pages, policies or upstream.NAME, where NAME \
-                 consists of lowercase letters, digits and hyphens"
+                "unknown section {section:?}: use mail, directory, pages, policies, keycloak or upstream.NAME, where \
+                 NAME consists of lowercase letters, digits and hyphens"
             ))
         })
     }

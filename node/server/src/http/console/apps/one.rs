@@ -144,7 +144,7 @@ impl AppForm {
             backchannel_logout_uri: client.backchannel_logout_uri.clone().unwrap_or_default(),
             ttl: client.access_token_ttl_s.map(minutes).unwrap_or_default(),
             scopes: client.scopes.clone(),
-            access_token_claims: client.access_token_claims == Some(true),
+            access_token_claims: client.access_token_claims.unwrap_or(client.is_from_keycloak()),
             current_names: client.current_names == Some(true),
         }
     }
@@ -164,7 +164,7 @@ impl AppForm {
             // Browsers omit an unchecked box, so a hidden field shows that the form had it.
             access_token_claims: match form.get("has_access_token_claims") {
                 Some(_) => form.get("access_token_claims").is_some(),
-                None => client.access_token_claims == Some(true),
+                None => client.access_token_claims.unwrap_or(client.is_from_keycloak()),
             },
             current_names: match form.get("has_current_names") {
                 Some(_) => form.get("current_names").is_some(),

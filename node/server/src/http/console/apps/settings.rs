@@ -146,6 +146,10 @@ pub(super) fn common_values(app: &App, addresses: &[String]) -> Values {
 /// The values for the settings of a registered app, with placeholders for secrets that were already shown.
 pub(super) fn values_of(app: &App, id: &str, client: &Client) -> Values {
     let mut values = common_values(app, &addresses(client));
+    let realm = client.keycloak_realm.as_ref().and_then(|realm| oauth::realm_discovery(&app.handle.view(), realm));
+    if let Some(metadata) = realm {
+        values.extend(values::common(&metadata, values.get("place").cloned(), &[]));
+    }
     values.extend([("id".to_owned(), id.to_owned())]);
     if client.auth_method.has_secret() {
         values.insert("secret".into(), NO_SECRET.into());

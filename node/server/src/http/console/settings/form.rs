@@ -16,6 +16,7 @@ pub(super) enum Area {
     Provider,
     Directory,
     Policies,
+    Keycloak,
 }
 
 /// The form of one section.
@@ -60,6 +61,7 @@ impl Area {
             Area::Provider => "/ui/settings/providers",
             Area::Directory => "/ui/settings/directory",
             Area::Policies => "/ui/settings/policies",
+            Area::Keycloak => "/ui/settings/keycloak",
         }
     }
 }
@@ -87,6 +89,7 @@ impl Form {
             Area::Mail => Some(SectionName::Mail),
             Area::Provider => Some(SectionName::Upstream(self.name.clone())),
             Area::Directory => Some(SectionName::Directory),
+            Area::Keycloak => Some(SectionName::Keycloak),
             Area::Policies => None,
         }
     }
@@ -103,6 +106,7 @@ impl Form {
     fn common(&self) -> Vec<&'static str> {
         let endpoints: &[&str] = match (self.area, self.protocol.as_str()) {
             (Area::Site, _) => return vec!["name", "logo", "accent", "help"],
+            (Area::Keycloak, _) => return vec!["realms", "base_url"],
             (Area::Mail, _) => return vec!["server", "from", "user", "password"],
             (Area::Directory, _) => {
                 return vec!["urls", "bind_dn", "password", "people", "ca", "groups", "trust_email"];

@@ -13,6 +13,7 @@ pub(super) fn heading<'a>(text: &'a Texts, form: &Form) -> [Words<'a>; 2] {
         Area::Provider => [provider.edit(&form.name), provider.form_lead()],
         Area::Directory => [tabs.directory(), text.settings_directory.lead()],
         Area::Policies => [tabs.policies(), text.settings_policies.lead()],
+        Area::Keycloak => [tabs.keycloak(), text.settings_keycloak.lead()],
     }
 }
 
@@ -24,6 +25,7 @@ pub(super) fn field<'a>(text: &'a Texts, area: Area, key: &str) -> [Words<'a>; 2
         Area::Provider => provider(text, key),
         Area::Directory => directory(text, key),
         Area::Policies => policies(text, key),
+        Area::Keycloak => keycloak(text, key),
     };
     words.unwrap_or_else(|| [Words::of(key), Words::of("")])
 }
@@ -45,6 +47,15 @@ fn site<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
         "logo" => [text.logo(), text.logo_help()],
         "accent" => [text.accent(), text.accent_help()],
         "help" => [text.help(), text.help_help()],
+        _ => return None,
+    })
+}
+
+fn keycloak<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+    let text = &text.settings_keycloak;
+    Some(match key {
+        "realms" => [text.realms(), text.realms_help()],
+        "base_url" => [text.base_url(), text.base_url_help()],
         _ => return None,
     })
 }

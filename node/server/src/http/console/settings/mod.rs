@@ -31,7 +31,7 @@ use crate::setup::branding::Logo;
 type Page = Result<Response, Response>;
 
 pub(super) fn routes() -> Routes {
-    let areas = [Area::Site, Area::Mail, Area::Directory, Area::Policies];
+    let areas = [Area::Site, Area::Mail, Area::Directory, Area::Policies, Area::Keycloak];
     let routes = areas.into_iter().fold(Routes::new(), |routes, area| {
         let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
         let submit = move |console: Console, request: Request| async move {
