@@ -174,6 +174,7 @@ tasks! {
     SaveSettings save_settings 1 "an administrator saves and tests the mail settings",
     SettingsConflict settings_conflict 1 "two nodes change the same settings concurrently",
     RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
+    UseKeycloakUrls use_keycloak_urls 1 "an app from Keycloak uses the URLs of its realm",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
 }
 
@@ -183,7 +184,7 @@ impl Task {
         use Task::*;
         matches!(self, OpenProtectedSite)
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
-            || matches!(self, SignInWithKerberos | UseLdap)
+            || matches!(self, SignInWithKerberos | UseLdap | UseKeycloakUrls)
             || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }

@@ -6,7 +6,8 @@ use symbolon_core::mutants::Mutant::*;
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use super::{
-    api_tokens, app_passwords, forward_auth, invitations, kerberos, ldap, mcp, names, policies, saml, settings,
+    api_tokens, app_passwords, forward_auth, invitations, kerberos, keycloak, ldap, mcp, names, policies, saml,
+    settings,
 };
 use crate::worlds::quick::Planted::{self, Core};
 
@@ -20,6 +21,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     mcp::BUGS,
     names::BUGS,
     kerberos::BUGS,
+    keycloak::BUGS,
     ldap::BUGS,
     invitations::BUGS,
     saml::BUGS,

@@ -18,6 +18,7 @@ mod catalogue;
 mod forward_auth;
 mod invitations;
 mod kerberos;
+mod keycloak;
 mod ldap;
 mod mcp;
 mod member;

@@ -17,6 +17,7 @@ mod forward_auth;
 mod guessing;
 mod invitations;
 mod kerberos;
+mod keycloak;
 mod ldap;
 mod mail;
 mod names;

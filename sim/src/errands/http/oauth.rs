@@ -48,6 +48,7 @@ impl HttpNode {
             id_token: text_in(&reply, "id_token").ok(),
             session_state: text_in(&reply, "session_state").ok(),
             refresh_token: text_in(&reply, "refresh_token").ok(),
+            refresh_expires_in: reply["refresh_expires_in"].as_u64(),
             authorization_details: reply["authorization_details"].as_array().cloned().unwrap_or_default(),
         })
     }
