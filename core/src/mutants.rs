@@ -244,6 +244,7 @@ pub enum Mutant {
     GroupsToldToAll,
     GroupsUnfiltered,
     AccessTokenClaimsUnscoped,
+    RealmIssuerIgnored,
     DirectoryTakesAll,
     AllowedGroupsUnchecked,
     FormerMembersReturn,

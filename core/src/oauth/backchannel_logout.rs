@@ -75,7 +75,7 @@ fn token(on: &Context<'_>, sid: [u8; 16], app: &str, user: &str, sub: Sub) -> Op
     let now = on.now.wall.seconds();
     let former = on.state.former_subjects(user, sub).or_else(|| on.state.former_subjects_of_deleted(sub));
     let claims = json!({
-        "iss": on.state.config.issuer,
+        "iss": on.state.issuer_for(client),
         "aud": app,
         "sub": pairwise::subject_with(on.state, app, client, former, sub).ok()?,
         "sid": session_at(sid, app),

@@ -58,6 +58,9 @@ impl Capability {
     /// The node verifies imported hashes of passwords and client secrets.
     pub const IMPORTED_HASHES: Capability = Capability(18);
 
+    /// The node serves the URLs of Keycloak realms, and gives their apps Keycloak's issuer and token format.
+    pub const KEYCLOAK: Capability = Capability(21);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -76,6 +79,7 @@ impl Capability {
         Self::KERBEROS,
         Self::IMPORTED_HASHES,
         Self::IMPORTED_IDENTITIES,
+        Self::KEYCLOAK,
     ];
 }
 

@@ -175,6 +175,7 @@ tasks! {
     SettingsConflict settings_conflict 1 "two nodes change the same settings concurrently",
     RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
     UpgradeImportedHash upgrade_imported_hash 1 "imported users sign in while their passwords change on another node",
+    UseKeycloakUrls use_keycloak_urls 1 "an app from Keycloak uses the URLs of its realm",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
     ImportIdentities import_identities 0 "import users with their subjects and second factors",
     ImportSubjectConflict import_subject_conflict 0 "both sides of a partition import the same sub",
@@ -186,7 +187,7 @@ impl Task {
         use Task::*;
         matches!(self, OpenProtectedSite)
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
-            || matches!(self, SignInWithKerberos | UseLdap | UpgradeImportedHash)
+            || matches!(self, SignInWithKerberos | UseLdap | UpgradeImportedHash | UseKeycloakUrls)
             || matches!(self, ImportIdentities | ImportSubjectConflict)
             || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)

@@ -20,6 +20,7 @@ mod imported_hashes;
 mod imported_identities;
 mod invitations;
 mod kerberos;
+mod keycloak;
 mod ldap;
 mod mcp;
 mod member;

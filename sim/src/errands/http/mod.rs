@@ -19,6 +19,7 @@ mod imported_hashes;
 mod imported_identities;
 mod invitations;
 mod kerberos;
+mod keycloak;
 mod ldap;
 mod mail;
 mod names;
