@@ -12,8 +12,8 @@ pub fn decode(file: &File) -> Result<Cow<'_, str>, Note> {
         [0xef, 0xbb, 0xbf, rest @ ..] => utf8(file, rest),
         [0xff, 0xfe, rest @ ..] => utf16(file, rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16(file, rest, u16::from_be_bytes),
-        all @ [1.., 0, 1.., 0, ..] => utf16(file, all, u16::from_le_bytes),
-        all @ [0, 1.., 0, 1.., ..] => utf16(file, all, u16::from_be_bytes),
+        all @ [1..=255, 0, 1..=255, 0, ..] => utf16(file, all, u16::from_le_bytes),
+        all @ [0, 1..=255, 0, 1..=255, ..] => utf16(file, all, u16::from_be_bytes),
         all => utf8(file, all),
     }
 }
