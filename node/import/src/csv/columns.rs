@@ -1,9 +1,12 @@
 //! Maps the names in a header row to the fields of a user.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use super::table::{Row, trim};
 
+/// The maximum number of columns, which bounds the work for a short row.
+const MAX_COLUMNS: usize = 1000;
 /// The maximum length of a column name. The names of claims are copied to every user.
 const MAX_HEADER_BYTES: usize = 256;
 
@@ -51,6 +54,29 @@ pub enum Field {
     Claim(String),
     /// A custom claim with a list of values.
     ListClaim(String),
+}
+
+/// The field's own column name.
+impl fmt::Display for Field {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Field::Username => "username",
+            Field::UsernameAndEmail => "username, email",
+            Field::Profile(claim) => claim,
+            Field::EmailVerified => "email_verified",
+            Field::Groups => "groups",
+            Field::Disabled => "disabled",
+            Field::Status | Field::NewStatus => "status",
+            Field::Administrator => "administrator",
+            Field::SecondFactor => "second_factor",
+            Field::Password => "password",
+            Field::PasswordHash => "password_hash",
+            Field::HashFunction => "password_hash_function",
+            Field::Sub => "sub",
+            Field::Claim(name) => return write!(f, "claims.{name}"),
+            Field::ListClaim(name) => return write!(f, "claims.{name}[]"),
+        })
+    }
 }
 
 pub(super) const EMAIL: Field = Field::Profile("email");
@@ -177,6 +203,9 @@ pub(super) fn score(row: &Row) -> usize {
 pub(super) fn parse(header: &Row) -> Result<Vec<Column>, String> {
     let mut headers: Vec<&str> = header.cells().map(trim).collect();
     headers.truncate(headers.iter().rposition(|header| !header.is_empty()).map_or(0, |last| last + 1));
+    if headers.len() > MAX_COLUMNS {
+        return Err(format!("the header has more than {MAX_COLUMNS} columns: delete those that are not needed"));
+    }
     let mut found: Vec<Option<(Field, bool)>> = headers.iter().map(|header| recognize(header)).collect();
     let position = |keys: &[&str]| headers.iter().position(|header| keys.contains(&header_key(header).as_str()));
     let has =

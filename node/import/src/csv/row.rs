@@ -1,8 +1,5 @@
 //! Converts a row to a user. Errors name the column but never its value, which could be a misplaced password.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use data_encoding::HEXLOWER_PERMISSIVE;
 use serde_json::{Map, Value};
 use symbolon_api::import::ImportedUser;
 use zeroize::Zeroizing;
@@ -28,7 +25,7 @@ pub(super) struct ParsedRow {
     /// Whether the password column contained a hash.
     pub(super) has_hash_as_password: bool,
     claims: Map<String, Value>,
-    hash_function: Option<String>,
+    has_hash_function: bool,
 }
 
 /// Whether this is the example that Entra ID's template has below its header. Its password is public.
@@ -115,7 +112,7 @@ impl ParsedRow {
             Field::Password | Field::PasswordHash if value.chars().all(|char| matches!(char, '*' | '•')) => {}
             Field::Password => user.password = Some(Zeroizing::new(cell.to_owned())),
             Field::PasswordHash => user.password_hash = Some(Zeroizing::new(value.to_owned())),
-            Field::HashFunction => self.hash_function = Some(key(value)),
+            Field::HashFunction => self.has_hash_function = true,
             Field::Sub => user.sub = Some(without_text_marker(value).to_owned()),
             Field::Claim(name) => drop(self.claims.insert(name.clone(), value.into())),
             Field::ListClaim(name) => drop(self.claims.insert(name.clone(), list(value).into())),
@@ -129,17 +126,10 @@ impl ParsedRow {
         if user.password.is_some() && user.password_hash.is_some() {
             return Err("this row has both a password and a password hash: remove one of them".to_owned());
         }
-        let function = self.hash_function.as_deref();
-        let Some(hash) = user.password.take_if(|value| function.is_some() || sniff::is_hash(trim(value))) else {
-            return Ok(());
-        };
-        let digest = HEXLOWER_PERMISSIVE.decode(trim(&hash).as_bytes()).map(|digest| STANDARD.encode(digest));
-        user.password_hash = Some(Zeroizing::new(match (function, digest) {
-            (Some("sha1"), Ok(digest)) => format!("{{SHA}}{digest}"),
-            (Some("md5"), Ok(digest)) => format!("{{MD5}}{digest}"),
-            _ => trim(&hash).to_owned(),
-        }));
-        self.has_hash_as_password = true;
+        if let Some(hash) = user.password.take_if(|value| self.has_hash_function || sniff::is_hash(trim(value))) {
+            user.password_hash = Some(Zeroizing::new(trim(&hash).to_owned()));
+            self.has_hash_as_password = true;
+        }
         Ok(())
     }
 }

@@ -65,7 +65,7 @@ fn google_workspace_download_has_no_passwords_and_keeps_suspensions() {
     assert_eq!(users[0], json!({ "name": "ada@example.org", "profile": profile }));
     assert!(users[1]["disabled"] == true && users[1]["needs_link"].is_string());
     assert!(users[2]["disabled"] == true && users[2]["password"].is_null());
-    assert_eq!(users[2]["password_hash"], "{SHA}AP8=");
+    assert_eq!(users[2]["password_hash"], "00ff");
 }
 
 #[test]
@@ -146,6 +146,7 @@ fn errors_name_the_spreadsheet_row_and_the_cause() {
     for (bytes, location, cause) in cases {
         assert_error(parse(bytes), location, cause);
     }
+    assert_error(parse(format!("username{}\nada\n", ",note".repeat(1000))), "f, row 1", "1000 columns");
 }
 
 #[test]

@@ -180,7 +180,8 @@ fn attribute(line: &str) -> Result<Option<Attribute>, &'static str> {
     }
     let value = match rest.split_at_checked(1) {
         Some((":", encoded)) => {
-            STANDARD.decode(encoded.trim()).map_err(|_| "the value is not valid base64: check that it is complete")?
+            let encoded = Zeroizing::new(encoded.replace([' ', '\t'], ""));
+            STANDARD.decode(&*encoded).map_err(|_| "the value is not valid base64: check that it is complete")?
         }
         Some(("<", _)) => return Err("the value is a URL, which is never read: export again without ldapsearch -t"),
         _ => rest.trim_start_matches(' ').as_bytes().to_vec(),

@@ -22,7 +22,7 @@ fn syntax_of_slapcat_and_ldapsearch_is_read_in_any_encoding() {
     let text = "# extended LDIF\n# a folded\n  comment\nversion: 1\n\ndn: dc=example\nobjectClass: domain\n\n\n\
                 DN:: dWlkPXpvZSxkYz1leGFtcGxl\nchangetype: add\nOBJECTCLASS: Person\nuid: alias\nuid: zoe\n\
                 cn;lang-de: Zoe\ncn:: Wm/Dqw==\n# comment\nmail:zoe@exam\n ple.org  \njpegPhoto:< file:///photo.jpg\n\
-                userPassword:: e1NTSEF9\n YWJj\nentryUUID: 5f2c\n\n\
+                userPassword:: e1NTSEF9 \n YWJj\nentryUUID: 5f2c\n\n\
                 # search reference\nref: ldap://example.org/dc=other\n\nsearch: 2\nresult: 0 Success\n";
     let expected = json!([{ "name": "zoe", "sub": "5f2c", "password_hash": "{SSHA}abc",
         "profile": { "name": "Zoë", "email": "zoe@example.org" } }]);
