@@ -34,6 +34,7 @@ mod console_audit;
 mod console_catalog;
 mod console_cluster;
 mod console_helpers;
+mod console_import;
 mod console_newcomers;
 mod console_people;
 mod console_settings;

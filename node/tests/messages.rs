@@ -30,8 +30,9 @@ const PLACES: &[&str] = &[
     "node/server/src/saml/",
     "node/server/src/setup/branding/upload.rs",
 ];
-/// Sources whose sentences may have translations: the console shows those that validate cluster-wide settings.
+/// Sources whose sentences may have translations: the console shows those that validate settings and CSV files.
 const PARTLY_SHOWN: &[&str] = &[
+    "node/import/src/",
     "node/server/src/config/",
     "node/server/src/mail/message.rs",
     "node/server/src/pki/pem.rs",

@@ -242,3 +242,37 @@ def refused_and_let_in(stage: Stage, person: Person) -> None:
     person.read("Saved.")
     tom.press("Try again")
     assert "code" in tom.back_at_app()
+
+
+def upload_csv(person: Person, text: str) -> None:
+    file = {"name": "users.csv", "mimeType": "text/csv", "buffer": text.encode("utf-8-sig")}
+    person.page.locator("#file").set_input_files(file)
+    person.press("Show preview")
+
+
+@scene("an administrator imports users from a CSV file")
+def import_csv(stage: Stage, person: Person) -> None:
+    group, user = f"crew-{person.name}", f"imported-{person.name}"
+    person.node.run("group", "set", group, "description=Crew")
+    administer(person, "/ui/people")
+    person.press("Import")
+    person.see("Import users")
+    person.look("import")
+    upload_csv(person, f"Login;Status\r\n\r\n{user};?\r\n")
+    expect(person.page.locator("#errors b")).to_contain_text("3")
+    person.look("import-errors")
+    person.press("Choose another file")
+    upload_csv(
+        person,
+        f"Login;E-Mail;Groups;Password;Etage\r\n{user};{user}@a-rather-long-domain-name.example.org;{group};;1\r\n"
+        f"{user}-2;;;{PASSWORD};2\r\n",
+    )
+    expect(person.page.locator("#new-users")).to_have_text("2")
+    assert PASSWORD not in person.page.content(), "the preview shows a password"
+    person.look("import-preview")
+    person.page.locator("[name=join]").check()
+    person.press("Start the import")
+    person.see("Import complete")
+    expect(person.page.locator("#links a")).to_have_text([user])
+    person.look("import-result")
+    assert person.node.run("user", "show", user)["groups"] == [group]

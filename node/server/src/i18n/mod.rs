@@ -276,6 +276,13 @@ texts! {
         expiry(date), open, used_up, expired, revoked, invalidated, excess(name, count), created, copy_now, id,
         revoke(name), revoke_title(name), revoke_lead, revoke_final, revoke_button, was_revoked
     }
+    import: Import {
+        button, title, lead, file, limits(size, users, passwords), format(link), show_preview, no_file,
+        too_large(size, users, passwords), expired, preview, preview_lead, has_errors, options,
+        in_row(row, message), about(names, message), new_users, new_groups, skipped, imported_before(count),
+        columns, column, imported_as, first_users, has_password, notes, join(groups), join_help, confirm,
+        other_file, nothing_new, complete, send_links, send_links_lead, links_are_mailed, no_mail(link)
+    }
     handed_out: HandedOut {
         title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another,
         by_mail_alone

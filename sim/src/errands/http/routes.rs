@@ -215,6 +215,8 @@ const CONSOLE: &[Row] = &[
     ("GET POST", "/ui/people/{user}/{=factors}", FreshAdmin, ""),
     ("GET POST", "/ui/people/{user}/{=administrator}", FreshAdmin, ""),
     ("GET POST", "/ui/people/{user}/{=dismiss}", Admin, ""),
+    ("GET POST", "/ui/import", FreshAdmin, "upload=unknown"),
+    ("GET", "/ui/import/example.csv", Admin, ""),
     ("GET", "/ui/invitations", Admin, ""),
     ("GET POST", "/ui/invitations/new", FreshAdmin, "uses=1&days=1"),
     ("GET POST", "/ui/invitations/{unknown}/revoke", Admin, ""),

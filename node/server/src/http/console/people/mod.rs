@@ -4,6 +4,8 @@ mod app_passwords;
 mod edit;
 mod enrolment;
 mod help;
+mod import;
+mod import_pages;
 mod index;
 mod invitations;
 mod invite;
@@ -33,6 +35,7 @@ pub(super) use self::meant::{UserMatch, meant};
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/people", get(list::list))
+        .merge(import::routes())
         .merge(invitations::routes())
         .route("/ui/people/new", get(invite::ask).post(invite::invite))
         .route("/ui/people/{name}", get(show::show))

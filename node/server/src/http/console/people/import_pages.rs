@@ -1,0 +1,141 @@
+//! The preview and the result of a CSV import. Neither page contains a password or a hash.
+
+use std::collections::BTreeSet;
+
+use askama::Template;
+use serde_json::Value;
+use symbolon_api::import::{ImportReport, ImportedUser, Note};
+use symbolon_import::Source;
+use symbolon_import::csv::{self, Column};
+
+use super::super::frame::Frame;
+use super::below;
+use crate::i18n::Words;
+
+/// The number of users in the preview.
+const SHOWN_USERS: usize = 10;
+/// The maximum number of names in a list, and of columns in the preview.
+const SHOWN_NAMES: usize = 50;
+/// The notices of users who cannot sign in yet.
+const NEED_A_LINK: [&str; 3] = ["needs_link", "password_lost", "no_password"];
+
+#[derive(Template)]
+#[template(path = "console/people/import-preview.html")]
+pub(super) struct PreviewPage {
+    frame: Frame,
+    /// The header and the field name of each imported column.
+    columns: Vec<(String, String)>,
+    first_users: Vec<UserRow>,
+    notes: Vec<Note>,
+    pub(super) report: ImportReport,
+    /// The groups of the file that exist already, and that the users would join.
+    pub(super) existing_groups: Vec<String>,
+    /// The encrypted file, if there is something to confirm.
+    pub(super) sealed: Option<String>,
+}
+
+struct UserRow {
+    username: String,
+    /// The display name and the email address.
+    details: Vec<String>,
+    groups: Vec<String>,
+    is_disabled: bool,
+    has_password: bool,
+}
+
+impl UserRow {
+    fn of(user: &ImportedUser) -> UserRow {
+        let claims = ["name", "email"].into_iter().filter_map(|claim| user.profile.get(claim));
+        UserRow {
+            username: user.name.clone(),
+            details: claims.filter_map(Value::as_str).map(str::to_owned).collect(),
+            groups: user.groups.iter().take(SHOWN_NAMES).cloned().collect(),
+            is_disabled: user.disabled,
+            has_password: user.password.is_some() || user.password_hash.is_some(),
+        }
+    }
+}
+
+impl PreviewPage {
+    pub(super) fn new(frame: Frame, columns: Vec<Column>) -> PreviewPage {
+        let imported = columns.into_iter().filter_map(|column| Some((column.header, column.field?.to_string())));
+        PreviewPage {
+            frame,
+            columns: imported.take(SHOWN_NAMES).collect(),
+            first_users: Vec::new(),
+            notes: Vec::new(),
+            report: ImportReport::default(),
+            existing_groups: Vec::new(),
+            sealed: None,
+        }
+    }
+
+    pub(super) fn describe(&mut self, source: &Source) {
+        self.first_users = source.records.users.iter().take(SHOWN_USERS).map(UserRow::of).collect();
+        self.notes.clone_from(&source.notes);
+    }
+
+    /// A note in the reader's language, after its row number.
+    fn explain(&self, note: &Note) -> Words<'_> {
+        let message = Words::with_code(&self.frame.text.say(&note.message));
+        match csv::row_of(&note.location) {
+            Some(row) => self.frame.text.import.in_row(row, message),
+            None => message,
+        }
+    }
+
+    fn all_notes(&self) -> Vec<Words<'_>> {
+        let mut notes: Vec<Words<'_>> = self.notes.iter().map(|note| self.explain(note)).collect();
+        notes.extend(notices(&self.frame, &self.report));
+        notes
+    }
+
+    fn join_label(&self) -> Words<'_> {
+        self.frame.text.import.join(self.existing_groups.join(", "))
+    }
+}
+
+#[derive(Template)]
+#[template(path = "console/people/import-result.html")]
+pub(super) struct ResultPage {
+    pub(super) frame: Frame,
+    pub(super) report: ImportReport,
+    pub(super) has_mail: bool,
+}
+
+impl ResultPage {
+    fn all_notes(&self) -> Vec<Words<'_>> {
+        notices(&self.frame, &self.report)
+    }
+
+    /// The enabled users who cannot sign in yet.
+    fn without_sign_in(&self) -> Vec<&str> {
+        let names = |codes: &[&str]| -> BTreeSet<&str> {
+            let notices = self.report.notices.iter().filter(|notice| codes.contains(&notice.code.as_str()));
+            notices.map(|notice| notice.name.as_str()).collect()
+        };
+        names(&NEED_A_LINK).difference(&names(&["disabled"])).copied().collect()
+    }
+
+    /// Links to the pages that create their links.
+    fn link_pages(&self) -> Words<'_> {
+        let link = |name: &str| Words::link(&self.frame.at(&format!("{}/link", below(name))), name);
+        shortened(&self.frame, &self.without_sign_in(), link)
+    }
+}
+
+/// Each distinct notice, after the names that it applies to.
+fn notices<'a>(frame: &'a Frame, report: &ImportReport) -> Vec<Words<'a>> {
+    let line = |(message, names): (&str, Vec<&str>)| {
+        frame.text.import.about(shortened(frame, &names, Words::of), Words::with_code(&frame.text.say(message)))
+    };
+    report.grouped_notices().into_iter().map(line).collect()
+}
+
+fn shortened(frame: &Frame, names: &[&str], show: impl Fn(&str) -> Words<'static>) -> Words<'static> {
+    let shown = Words::joined(names.iter().take(SHOWN_NAMES).map(|name| show(name)), ", ");
+    match names.len().saturating_sub(SHOWN_NAMES) {
+        0 => shown,
+        more => Words::joined([shown, frame.text.people.more_groups(more)], " "),
+    }
+}

@@ -1,0 +1,114 @@
+//! The console's CSV import: preview, confirmation, limits and access.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use hyper::Request;
+use serde_json::json;
+use symbolon_import::File;
+use symbolon_server::i18n::recognize;
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::{Gate, World, directory};
+
+const PAGE: &str = "/ui/import";
+const PASSWORD: &str = "violet harbor quartz 41";
+const HASH: &str = "{SSHA}7aODTXLj04k6pcYTZ1RoA6qz26rfQqNk";
+
+async fn signed_in<'a>(world: &'a World, user: &str) -> Browser<'a> {
+    let mut browser = Browser::new(world);
+    browser.password(user).await.expect(200);
+    browser
+}
+
+/// Uploads files that must not be offered for confirmation.
+async fn check_refused_files(alice: &mut Browser<'_>) {
+    let passwords: String = (0..1001).map(|number| format!("user{number},{PASSWORD}\n")).collect();
+    for (file, status, expected) in [
+        (format!("username,status\n\neva,active\nivo,{PASSWORD}\n"), 400, "Row 4:"),
+        ("username\neva\nbob\n".to_owned(), 400, "Row 3:"),
+        ("username,groups\neva,admins\n".to_owned(), 400, "Row 2:"),
+        (String::new(), 400, "aria-invalid"),
+        ("x".repeat((1 << 20) + 1), 413, "symbolon import csv"),
+        (format!("username,password\n{passwords}"), 413, "symbolon import csv"),
+        (format!("username\n{}", "a\n".repeat(10_001)), 413, "symbolon import csv"),
+    ] {
+        let page = html(&alice.upload(PAGE, &[], &file).await.expect(status));
+        assert!(page.contains(expected) && !page.contains("name=\"upload\"") && !page.contains(PASSWORD), "{page}");
+    }
+}
+
+#[tokio::test]
+async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
+    let clock = Arc::new(Ahead::default());
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = World::begin_on(directory(), &options, Gate::default(), |ports| ports.clock = clock.clone()).await;
+    world.ready().await;
+    let mut alice = signed_in(&world, "alice").await;
+    assert!(html(&alice.get("/ui/people").await.expect(200)).contains("href=\"/ui/import\""));
+    alice.get(PAGE).await.expect(200);
+    let example = html(&alice.get("/ui/import/example.csv").await.expect(200));
+    assert!(html(&alice.upload(PAGE, &[], &example).await.expect(200)).contains("id=\"new-users\">2<"));
+    check_refused_files(&mut alice).await;
+
+    let file = format!(
+        "Login;Full name;Groups;Password;Password hash;Room\neva;<b>Eva</b>;staff|crew;{PASSWORD};;1\n\
+         ivo;;;;{HASH};2\numa;;;;;3\n"
+    );
+    let preview = alice.upload(PAGE, &[], &file).await.expect(200);
+    assert_eq!(preview.header("cache-control"), "no-store");
+    let preview = html(&preview);
+    assert!(preview.contains("id=\"new-users\">3<") && preview.contains("Room"), "{preview}");
+    assert!([PASSWORD, HASH, "<b>Eva"].iter().all(|text| !preview.contains(text)), "{preview}");
+    let upload = value(&preview, "upload");
+    let form = [("upload", upload.as_str()), ("group", &value(&preview, "group")), ("join", "yes")];
+
+    signed_in(&world, "bob").await.post(PAGE, &form).await.expect(403);
+    signed_in(&world, "alice").await.post(PAGE, &form).await.expect(400);
+    let cross_site = Request::post(PAGE).header("origin", "https://elsewhere.example");
+    alice.send(cross_site, serde_urlencoded::to_string(form).expect("pairs")).await.expect(403);
+    alice.post(PAGE, &[("upload", &upload[..upload.len() - 4]), form[1], form[2]]).await.expect(400);
+    alice.post(PAGE, &form[..2]).await.expect(400);
+    alice.get("/api/admin/users/eva").await.expect(404);
+
+    let result = html(&alice.post(PAGE, &form).await.expect(200));
+    assert!(result.contains("/ui/people/uma/link") && !result.contains("/ui/people/eva/link"), "{result}");
+    assert!(!result.contains(PASSWORD) && !result.contains(HASH), "{result}");
+    assert_eq!(alice.get("/api/admin/users/eva").await.expect(200).json()["groups"], json!(["crew", "staff"]));
+    world.login("eva", PASSWORD).await.expect(200);
+    assert!(html(&alice.post(PAGE, &form).await.expect(200)).contains("id=\"new-users\">0<"));
+    assert!(!html(&alice.upload(PAGE, &[], &file).await.expect(200)).contains("name=\"upload\""));
+
+    clock.1.store(20, Ordering::SeqCst);
+    for stale in [alice.get(PAGE).await, alice.upload(PAGE, &[], &file).await, alice.post(PAGE, &form).await] {
+        assert!(stale.expect(303).header("location").starts_with("/ui/sign-in?to=/ui/import"));
+    }
+}
+
+#[test]
+fn errors_and_notes_of_the_csv_reader_are_in_the_message_catalog() {
+    let files: [&[u8]; 13] = [
+        b"username,status,locked\n,active,\na,?,\na,1,?\na,1,0,x\nTotal,,\na,1\n#REF!,1,\n1E+9,1,\n\"a\nb\",1,\n\"",
+        b"username,password,hash\na,b,c",
+        b"upn,password,room\nExample: a,b,c\na,{SHA}b,c",
+        b"email,mail",
+        b"username",
+        b"a,b",
+        b"",
+        b"{}",
+        b"PK\x03\x04",
+        b"\x1f\x8b",
+        b"username\n\xe9",
+        b"\xff\xfe\x00",
+        b"\xff\x00",
+    ];
+    for bytes in files {
+        let parsed = symbolon_import::csv::read(&[File { name: "f".into(), bytes: bytes.to_vec().into() }]);
+        let notes = parsed.map_or_else(|errors| errors, |source| source.notes);
+        assert!(!notes.is_empty());
+        for note in notes {
+            assert!(recognize(&note.message).is_some_and(|found| found.id().starts_with("csv_")), "{note:?}");
+        }
+    }
+}
