@@ -59,6 +59,7 @@ mod hosts;
 mod http;
 mod identity;
 mod import;
+mod imported_hashes;
 mod init;
 mod invitation_links;
 mod invited;
