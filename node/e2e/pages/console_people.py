@@ -245,8 +245,8 @@ def refused_and_let_in(stage: Stage, person: Person) -> None:
 
 
 def upload_csv(person: Person, text: str) -> None:
-    file = {"name": "users.csv", "mimeType": "text/csv", "buffer": text.encode("utf-8-sig")}
-    person.page.locator("#file").set_input_files(file)
+    field = person.page.locator("#file")
+    field.set_input_files({"name": "users.csv", "mimeType": "text/csv", "buffer": text.encode("utf-8-sig")})
     person.press("Show preview")
 
 
