@@ -303,7 +303,7 @@ fn bad_files_get_an_error_with_the_line_and_without_the_value() {
         ("users: {}\n---\nusers: {}", ", line 3", "documents"),
         ("users: &a [*a]", ", line 1", "alias"),
         ("users: {}\0", "", "binary"),
-        (&bomb, ", line 7", "aliases"),
+        (&bomb, ", line 6", "aliases"),
         (&chain, ", line 32", "nested"),
         (&format!("users: {}", "[".repeat(MAX_DEPTH) + &"]".repeat(MAX_DEPTH)), ", line 1", "nested"),
         (&format!("theme: {}", "x".repeat(MAX_CONFIGURATION_BYTES)), "", "larger"),
