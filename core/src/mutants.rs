@@ -200,6 +200,12 @@ pub enum Mutant {
     PasswordPolicyIgnored,
     SecondFactorUnasked,
     AnyPasskeyIsTwoFactors,
+    // Imported identities.
+    FormerSubjectIgnored,
+    ImportedSubReused,
+    SharedSubjectServed,
+    ImportedAuthenticatorSkipped,
+    ImportedPasskeyOptional,
     // Renames.
     RenameReachesAllApps,
     ContestedAliasResolves,
@@ -260,6 +266,8 @@ pub enum Mutant {
     CodeUnjudged,
     SubFromName,
     OtherPasswordOpens,
+    RehashOutlivesPassword,
+    RehashRewritesCredential,
     ConsentCoversMore,
     ReadsDoNotWait,
     SecondAppUntold,
