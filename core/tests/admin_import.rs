@@ -327,12 +327,14 @@ fn app_without_a_usable_secret_is_imported_with_a_notice() {
     let apps = vec![
         app("plain", None),
         AppRecord { secret: None, secret_hash: text(HASH), ..app("hashed", None) },
+        AppRecord { secret: None, secret_hash: text(&format!("{{SHA256}}{}=", "A".repeat(43))), ..app("sha", None) },
         AppRecord { secret: text("short"), ..app("short", None) },
         AppRecord { secret: None, secret_hash: text("$unknown$"), ..app("unknown", None) },
         AppRecord { secret: None, ..app("missing", None) },
     ];
     let report = cluster.ask(0, import(&[], Vec::new(), apps)).expect("valid records");
     assert!(report.notices.iter().map(|notice| &notice.name).eq(["short", "unknown", "missing"]));
+    assert_eq!(view(&cluster).client_secret("sha").map(|secret| secret.current), Some([0; 32]));
     assert!(view(&cluster).imported_secret("hashed").is_some() && view(&cluster).get::<Client>("missing").is_some());
 }
 

@@ -56,7 +56,7 @@ pub struct ImportedApp {
     /// The client secret, if the source stores it unhashed.
     #[schemars(with = "Option<String>")]
     pub secret: Option<Zeroizing<String>>,
-    /// The hash of the client secret, in any format that is accepted for passwords.
+    /// The hash of the client secret, in a format that is accepted for passwords, or as `{SHA256}` and base64.
     #[schemars(with = "Option<String>")]
     pub secret_hash: Option<Zeroizing<String>>,
     /// Whether all users have access. Otherwise, only the members of `groups` do.

@@ -11,10 +11,22 @@ use crate::ask::{Change, Context, Refusal, Stop};
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
-use crate::state::{CellId, Client, ClientSecret, ImportMarker, View};
+use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, ImportMarker, View};
 
 /// The kind of an app's marker.
 pub(super) const KIND: &str = "app";
+
+/// The stored secret for a hash of the form `{SHA256}BASE64`, which is how client secrets are hashed here.
+fn native_secret(hash: &str, client: &Client) -> Option<ClientSecret> {
+    let digest = data_encoding::BASE64.decode(hash.strip_prefix("{SHA256}")?.as_bytes()).ok()?;
+    let secret = ClientSecret {
+        current: digest.try_into().ok()?,
+        former: None,
+        registration: None,
+        creation: client.creation,
+    };
+    matches!(client.auth_method, ClientAuthMethod::SecretBasic | ClientAuthMethod::SecretPost).then_some(secret)
+}
 
 /// Applies changes to a private copy of the state.
 fn apply(state: &mut View, changes: &[Change], stamp: Hlc) {
@@ -123,13 +135,15 @@ impl<'a> Pass<'a> {
         });
         let Some(client) = client.cloned() else { return Ok(None) };
         let client = Client { has_given_secret: Some(true), ..client };
-        let stored =
-            foreign_hash::parse(hash).and_then(|hash| foreign_hash::secret_changes(self.on, id, &client, &hash));
-        let stored = match stored {
-            Ok(stored) => stored,
-            Err(why) => return Ok(Some(why)),
+        let stored = if let Some(secret) = native_secret(hash, &client) {
+            vec![Change::put(id, &secret)?]
+        } else {
+            let hash = foreign_hash::parse(hash);
+            match hash.and_then(|hash| foreign_hash::secret_changes(self.on, id, &client, &hash)) {
+                Ok(stored) => self.check_hashes_supported().map(|()| stored)?,
+                Err(why) => return Ok(Some(why)),
+            }
         };
-        self.check_hashes_supported()?;
         changes.retain(|change| {
             !is_cell(change, CellId::of::<ClientSecret>(id)) && !is_cell(change, CellId::of::<Client>(id))
         });
