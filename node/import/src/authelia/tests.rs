@@ -326,6 +326,8 @@ fn bad_files_get_an_error_with_the_line_and_without_the_value() {
         assert_eq!(error.location, format!("5.yml{line}"), "{error:?}");
         assert!(error.message.contains(problem) && !error.message.contains("hunter2"), "{error:?}");
     }
+    let split = with("users: {ada: {password: $argon2id$m=8,p=1$hunter2}}", CONFIG).unwrap();
+    assert!(!has_note(&split, "hunter2"));
     let bad: String = (0..2 * MAX_ERRORS).map(|index| format!("  user{index}: text\n")).collect();
     assert_eq!(errors(with(&format!("users:\n{bad}"), CONFIG)).len(), MAX_ERRORS);
 }

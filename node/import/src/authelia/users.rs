@@ -110,7 +110,8 @@ impl Reader {
         if !custom.is_empty() {
             profile.insert("claims".into(), custom.into());
         }
-        for key in entry.entries()?.into_iter().map(Field::key) {
+        // A key without a value may be the rest of an unquoted hash that contains commas.
+        for key in entry.entries()?.into_iter().filter(|field| field.is_set()).map(Field::key) {
             if !PROFILE_KEYS.contains(&key) && !OTHER_KEYS.contains(&key) {
                 self.note(&location, format!("the unknown key {} is ignored", quoted(key)));
             }
