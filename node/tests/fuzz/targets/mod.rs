@@ -10,6 +10,7 @@ mod keys;
 mod ldap;
 mod mcp;
 mod members;
+mod migration;
 mod peers;
 mod provider;
 mod requests;
@@ -59,6 +60,8 @@ pub const TARGETS: &[Target] = &[
     Target { name: "keytab", check: kerberos::keytab, seeds: kerberos::keytabs },
     Target { name: "ldap_request", check: ldap::request, seeds: ldap::requests },
     Target { name: "ldap_dn", check: ldap::dn, seeds: ldap::dns },
+    Target { name: "authelia", check: migration::authelia, seeds: migration::authelia_files },
+    Target { name: "pocket_id", check: migration::pocket_id, seeds: migration::pocket_id_exports },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
     Target { name: "saml_request", check: saml::request, seeds: saml::requests },
     Target { name: "saml_metadata", check: saml::metadata, seeds: saml::metadata_documents },
