@@ -17,13 +17,15 @@ const MAX_APP_SUBJECTS: usize = 16 * MAX_USERS;
 impl Reader {
     pub(super) fn read_exports(&mut self, documents: &[Document<'_>]) -> Result<(), Note> {
         let mut app_subjects = 0;
-        let mut cloned = BTreeSet::new();
+        // The lowercase names of users with a second factor that is not imported. MySQL ignores the case of names.
+        let mut lost = BTreeSet::new();
         for document in
             documents.iter().filter(|document| !matches!(document.kind, Kind::Users | Kind::Configuration))
         {
             self.each(document.root().get(document.kind.key())?.items(), |reader, row| {
                 let name = row.get("username")?.required()?;
                 let Some(&user) = reader.users.get(name) else {
+                    lost.extend((document.kind != Kind::Identifiers).then(|| name.to_lowercase()));
                     reader
                         .note(row.location_of(name), "the entry is ignored, because the users file has no such user");
                     return Ok(());
@@ -32,7 +34,7 @@ impl Reader {
                     Kind::Identifiers => reader.read_identifier(row, user, &mut app_subjects),
                     Kind::Totp => reader.read_totp(row, user),
                     _ if row.get("clone_warning")?.flag()? => {
-                        cloned.insert(user);
+                        lost.insert(name.to_lowercase());
                         let problem = "a WebAuthn credential is not imported, because Authelia marked it as cloned";
                         reader.note(row.location_of(name), problem);
                         Ok(())
@@ -41,10 +43,12 @@ impl Reader {
                 }
             });
         }
-        for user in cloned {
-            let user = &mut self.source.records.users[user];
-            if user.totp.is_none() && user.passkeys.is_empty() {
-                user.needs_link = Some("the only second factor is marked as cloned".into());
+        for user in &mut self.source.records.users {
+            if user.totp.is_none() && user.passkeys.is_empty() && lost.contains(&user.name.to_lowercase()) {
+                user.needs_link = Some(
+                    "the only second factor is marked as cloned, or is stored under another spelling of the name"
+                        .into(),
+                );
             }
         }
         Ok(())

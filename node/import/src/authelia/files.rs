@@ -13,6 +13,8 @@ use crate::{File, note};
 pub const MAX_CONFIGURATION_BYTES: usize = 4 << 20;
 /// The first line of `totp export csv`, which is the only complete export of Authelia 4.37.
 const TOTP_HEADER: &str = "issuer,username,algorithm,digits,period,secret";
+/// How many lines are searched for that header.
+const MAX_TITLE_LINES: usize = 10;
 /// The top-level keys of a configuration.
 #[rustfmt::skip]
 const SECTIONS: [&str; 18] = [
@@ -73,13 +75,23 @@ pub fn text(file: &File) -> Result<Text<'_>, Note> {
         return Err(note(&file.name, "this is a binary file, not one of Authelia's YAML files"));
     }
     let is_section = |line: &str| line.split_once(':').is_some_and(|(key, _)| SECTIONS.contains(&key));
-    if yaml.trim_start().starts_with(TOTP_HEADER) {
+    let mut first_lines = yaml.trim_start().lines().take(MAX_TITLE_LINES).peekable();
+    if first_lines.peek().is_some_and(|line| line.trim() == TOTP_HEADER) {
         yaml = totp_rows(&file.name, &yaml)?.into();
+    } else if first_lines.any(is_totp_header) {
+        let problem = "this TOTP export was edited or saved by a spreadsheet: use the file as Authelia wrote it";
+        return Err(note(&file.name, problem));
     } else if yaml.lines().any(is_section) {
         check_configuration_size(&file.name, &yaml)?;
         yaml = template::mask(&file.name, &yaml)?.into();
     }
     Ok(Text { name: &file.name, yaml })
+}
+
+/// Whether a line is the header of the CSV export in any spelling, rather than a line of YAML.
+fn is_totp_header(line: &str) -> bool {
+    let line = line.to_ascii_lowercase();
+    !line.contains([':', '#']) && ["algorithm", "digits", "period"].iter().all(|column| line.contains(column))
 }
 
 fn check_configuration_size(name: &str, text: &str) -> Result<(), Note> {

@@ -142,6 +142,8 @@ fn users_whose_second_factor_is_lost_need_a_link() {
         |parsed: Parsed| Vec::from_iter(parsed.unwrap().records.users.iter().map(|user| user.needs_link.is_some()));
     assert_eq!(needs_link(with(USERS, "duo_api: {hostname: duo.example.org}")), [false, true]);
     assert_eq!(needs_link(with(USERS, "duo_api: {disable: true}")), [false, false]);
+    let respelled = [USERS, &TOTP.replace("ada", "Ada"), "webauthn_credentials: []"];
+    assert_eq!(needs_link(parse(&respelled.map(str::as_bytes))), [true, false]);
     let cloned = WEBAUTHN.replace("backup_eligible", "clone_warning");
     assert_eq!(needs_link(parse(&[USERS, "totp_configurations: []", &cloned].map(str::as_bytes))), [true, false]);
 }
@@ -314,6 +316,7 @@ fn bad_files_get_an_error_with_the_line_and_without_the_value() {
         ),
         ("", "", "empty"),
         ("name,email\nada,ada@example.org", "", "CSV"),
+        ("Issuer;Username;Algorithm;Digits;Period;Secret", "", "spreadsheet"),
         ("dn: uid=ada\nuid: ada", "", "LDIF"),
         ("ada:$2y$05$hunter2", "", "htpasswd"),
         (r#"{"realm": "home", "users": []}"#, "", "Keycloak"),
