@@ -135,12 +135,13 @@ fn source_key(fill: u8, rp_id: &str) -> SoftwareKey {
 
 fn with_passkey(name: &str, key: &SoftwareKey, is_second_factor: bool) -> ImportUser {
     let (id, public, rp_id) = (text(&key.credential), text(&key.public()), key.site.clone());
+    let handle = key.handle.clone().unwrap_or_default();
     let factors = move |on: &Context<'_>, name: &str, sub: Sub| -> Vec<Change> {
         let source = SourcePasskey {
             name: "Key",
             credential_id: &id,
             public_key: &public,
-            user_handle: &text(UUID.as_bytes()),
+            user_handle: &handle,
             rp_id: Some(&rp_id),
             is_second_factor,
             is_synced: false,
@@ -175,6 +176,14 @@ fn imported_passkeys_work_with_their_handle_and_relying_party_until_removed() {
     assert!(ticket(&mut cluster, "eva").is_none() && with_key(&mut cluster, "any", &own).is_some());
     own.handle = Some(text(b"another handle"));
     assert!(with_key(&mut cluster, "any", &own).is_none());
+
+    // The source does not export the handle.
+    let mut unknown = source_key(3, HOST);
+    let handle = unknown.handle.take();
+    cluster.ask(0, with_passkey("cy", &unknown, false)).expect("a new user");
+    unknown.handle = handle;
+    assert!(with_key(&mut cluster, "any", &unknown).is_some());
+    cluster.ask(0, ResetFactors { name: "cy".into() }).expect("the user exists");
 
     // A security key that neither verifies its user nor stores a handle.
     let mut second = source_key(2, PARENT);

@@ -65,7 +65,7 @@ pub struct SourcePasskey<'a> {
     pub credential_id: &'a str,
     /// The public key, as a COSE key.
     pub public_key: &'a str,
-    /// The user handle that the authenticator stores; empty if it stores none.
+    /// The user handle that the authenticator stores; empty if it stores none, or the source does not export it.
     pub user_handle: &'a str,
     /// The relying party ID. Without one, the passkey is presumed to be for the issuer's host.
     pub rp_id: Option<&'a str>,
@@ -249,7 +249,7 @@ fn add_passkey(
     let mut changes = Vec::new();
     account::put_passkey(&passkey, &mut changes)?;
     let handle = decode("user_handle", source.user_handle)?;
-    if is_for_parent || !(handle.is_empty() || handle == sub.0) {
+    if is_for_parent || handle != sub.0 {
         changes.push(Change::put(PasskeyHandle::id(&passkey), &PasskeyHandle { sub, handle })?);
     }
     result.changes.extend(changes);

@@ -209,7 +209,8 @@ impl LogInWithPasskey {
         let shown = party.verify_assertion(on.crypto, &self.answer, key).map_err(refused)?;
         let (handle, expected) =
             (&self.answer.response.user_handle, on.state.passkey_handle(passkey).unwrap_or(&sub.0));
-        if !handle.is_empty() && handle != expected || on.state.user(owner).is_none_or(|user| user.is_disabled) {
+        let is_other = !handle.is_empty() && !expected.is_empty() && handle != expected;
+        if is_other || on.state.user(owner).is_none_or(|user| user.is_disabled) {
             return Err(refused("it is not registered to an active user").into());
         }
         let way = method_of(*is_synced);

@@ -60,7 +60,7 @@ pub struct PasskeyHandle {
     /// The passkey's owner.
     #[n(0)]
     pub sub: Sub,
-    /// The user handle that the authenticator returns.
+    /// The user handle that the authenticator returns. If it is empty, it is unknown and is not compared.
     #[n(1)]
     #[cbor(with = "minicbor::bytes")]
     pub handle: Vec<u8>,
