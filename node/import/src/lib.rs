@@ -3,6 +3,15 @@
 //! Each source has a module with a function `read`. Readers perform no I/O. They check the format of a file; the node
 //! checks names, hashes and conflicts with existing data.
 
+pub mod authelia;
+mod collect;
+pub mod csv;
+pub mod htpasswd;
+pub mod keycloak;
+pub mod ldif;
+pub mod pocket_id;
+mod representable;
+mod sniff;
 pub mod text;
 
 use symbolon_api::import::{Note, Records};
