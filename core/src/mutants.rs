@@ -246,6 +246,12 @@ pub enum Mutant {
     SecretFollowsServer,
     RemovedProviderKeepsSessions,
     SettingsAppliedOnlyLocally,
+    // Declarative configuration.
+    ApplyIgnoresOwner,
+    ApplyRemovesShared,
+    OwnershipByName,
+    ApplyAlwaysOverwrites,
+    ApplyLiftsConcurrentDisabling,
     // Rechecks of directory users.
     RemovedUserKeepsAccess,
     OutageSignsOut,

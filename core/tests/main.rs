@@ -15,6 +15,7 @@ mod admin_api_tokens;
 mod admin_repeats;
 mod app_index;
 mod app_protocols;
+mod apply;
 mod crdt_campaign;
 mod crdt_expiring;
 mod crdt_laws;

@@ -29,6 +29,7 @@ mod cli_conventions;
 mod cluster;
 mod commands;
 mod config;
+mod configuration_as_code;
 mod console_apps;
 mod console_audit;
 mod console_catalog;

@@ -80,9 +80,11 @@ pub(super) fn change_rule(state: &View, client: &str, said: &Json) -> Result<Opt
         }
     };
     let rule = former.followed_by(patched_rule(state, &former, said)?);
+    // Disabling an app that a configuration has disabled keeps that configuration from enabling it.
+    let takes_over = said["for"] == json!([]) && state.is_restricted_by_apply(AppRule::COLLECTION, client);
     match known.as_slice() {
         [] if rule.is_open() => Ok(None),
-        [Some(one)] if **one == rule => Ok(None),
+        [Some(one)] if **one == rule && !takes_over => Ok(None),
         _ if rule.is_open() => Ok(Some(Change::remove::<AppRule>(client))),
         _ => {
             check_obeyed(state)?;
@@ -152,7 +154,7 @@ impl Decision for SetDenial {
         let changes = match (is_denied, denied) {
             (false, false) => Vec::new(),
             (true, false) => vec![Change::remove::<AppDenial>(&id)],
-            (true, true) if !must_repeat_denials(on.state) => Vec::new(),
+            (true, true) if !must_repeat_denials(on.state, AppDenial::COLLECTION, &id) => Vec::new(),
             // A denial is written even if there is one already: another node may have lifted it a moment ago.
             (_, true) => {
                 check_obeyed(on.state)?;

@@ -251,7 +251,7 @@ fn vacated(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
 }
 
 /// The hash of a secret that an administrator gives.
-fn hash_of_given(secret: &str) -> Result<[u8; 32], Invalid> {
+pub(super) fn hash_of_given(secret: &str) -> Result<[u8; 32], Invalid> {
     let (least, most) = (GIVEN_SECRET_BYTES.start(), GIVEN_SECRET_BYTES.end());
     if !GIVEN_SECRET_BYTES.contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
         let right = format!(
@@ -359,26 +359,34 @@ impl Decision for RotateSecret {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Created> {
-        let client = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
-        if !client.auth_method.has_secret() {
-            return Err(
-                Refusal::invalid("token_endpoint_auth_method", "this app has no client secret to rotate").into()
-            );
-        }
-        let (secret, current) = fresh_secret(on);
-        let until = on.now.wall.after(FORMER_SECRET_TTL);
-        let known = on.state.client_secret(&self.id);
-        let former = known.map(|known| FormerSecret { hash: known.current, until });
-        let registration = known.and_then(|known| known.registration);
-        let secrets = ClientSecret { current, former, registration, creation: client.creation };
-        let mut changes = vec![Change::put(self.id.as_str(), &secrets)?];
-        changes.extend(shared(on, &self.id, client, &secret)?);
-        if client.has_given_secret.is_some() {
-            let client = Client { has_given_secret: None, ..client.clone() };
-            changes.extend(Change::edit(on.state, &self.id, &client)?);
-        }
+        let (secret, hash) = fresh_secret(on);
+        let changes = replace_secret(on, &self.id, (&secret, hash), None)?;
         Ok((Created { id: self.id.clone(), secret: Some(secret) }, changes))
     }
+}
+
+/// Stores a new secret and its hash. The former secret stays valid for [`FORMER_SECRET_TTL`].
+pub(super) fn replace_secret(
+    on: &Context<'_>,
+    id: &str,
+    (secret, current): (&str, [u8; 32]),
+    has_given_secret: Option<bool>,
+) -> Result<Vec<Change>, Refusal> {
+    let client = on.state.get::<Client>(id).ok_or_else(|| not_found(id))?;
+    if !client.auth_method.has_secret() {
+        return Err(Refusal::invalid("token_endpoint_auth_method", "this app has no client secret to rotate"));
+    }
+    let until = on.now.wall.after(FORMER_SECRET_TTL);
+    let known = on.state.client_secret(id);
+    let former = known.map(|known| FormerSecret { hash: known.current, until });
+    let registration = known.and_then(|known| known.registration);
+    let secrets = ClientSecret { current, former, registration, creation: client.creation };
+    let mut changes = vec![Change::put(id, &secrets)?];
+    changes.extend(shared(on, id, client, secret)?);
+    if client.has_given_secret != has_given_secret {
+        changes.extend(Change::edit(on.state, id, &Client { has_given_secret, ..client.clone() })?);
+    }
+    Ok(changes)
 }
 
 /// Checks the rules that concern several fields of a profile. URLs that are `known` already are not checked again: they met the rules of their time.

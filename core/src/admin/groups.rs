@@ -6,7 +6,7 @@ use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{Group, Membership, Namespace, Subject};
+use crate::state::{Group, Membership, Namespace, ObjectKind, Subject};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -57,6 +57,7 @@ impl Decision for EditGroup {
             return Err(Refusal::Exists { what: "group", name: self.name.clone() }.into());
         }
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
+        changes.extend(Change::disown(on.state, ObjectKind::Group, &self.name));
         // A former group of this name may have been renamed on another node while it was deleted.
         changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
         // A former group of this name may have left members: those who were added on another node while it was deleted.

@@ -3,6 +3,7 @@
 
 mod access;
 mod api_tokens;
+pub mod apply;
 mod clients;
 mod factors;
 mod groups;
@@ -61,7 +62,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::fault::Invalid;
-use crate::state::{View, claims, schema_of};
+use crate::state::{Collection, View, claims, schema_of};
 
 /// Kinds of things that can have custom claims.
 const WITH_CLAIMS: [&str; 2] = ["user", "group"];
@@ -113,9 +114,9 @@ fn check_fields(prefix: &str, stored: &Value, patch: &Value, schema: &Value) -> 
 }
 
 /// Whether repeating a denial needs a new write. A peer may have lifted the stored denial a moment ago, and only a
-/// concurrent write wins against that.
-fn must_repeat_denials(state: &View) -> bool {
-    !state.pinned.is_empty()
+/// concurrent write wins against that. A configuration may lift its own denial, but not an administrator's.
+fn must_repeat_denials(state: &View, collection: Collection, id: &str) -> bool {
+    !state.pinned.is_empty() || state.is_restricted_by_apply(collection, id)
 }
 
 /// JSON merge patch, section 2, except that removing members of a missing object does not create that object.

@@ -64,7 +64,7 @@ fn check(on: &Context<'_>, id: &str, needed: Vec<Permission>) -> Result<(), Toke
     needed.into_iter().try_for_each(|permission| access.check(permission))
 }
 
-fn permission_for(state: &View, change: &Change) -> Permission {
+pub(super) fn permission_for(state: &View, change: &Change) -> Permission {
     let administrators = Permission::Granted(TokenGrant::Administrators);
     let revocation = |cell: &CellId| match state.has_role(AppPassword::user_of(&cell.id)) {
         true => Permission::Change,

@@ -194,7 +194,7 @@ impl Decision for SetDisabled {
         };
         let changes = match (user.is_disabled, self.disabled) {
             (false, false) => Vec::new(),
-            (true, true) if !must_repeat_denials(on.state) => Vec::new(),
+            (true, true) if !must_repeat_denials(on.state, status::USERS, &self.name) => Vec::new(),
             // The denial is written even if the user is disabled here already: another node may have enabled them a moment ago.
             (_, true) => {
                 let mut changes = Change::end_all_of(&self.name, on.state);

@@ -8,7 +8,7 @@ use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::state::{
     AppPassword, Capability, CellId, Collection, Consent, EntryId, EntryKind, EntryValue, GrantId, Member,
-    PinnedPeer, Profile, Statement, StatementKind, Subject, Value, View, status,
+    ObjectKind, Ownership, PinnedPeer, Profile, Statement, StatementKind, Subject, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -115,6 +115,11 @@ impl Change {
     /// Removes a member of a collection.
     pub fn remove<T: Member>(id: &str) -> Change {
         Change::Remove(CellId::of::<T>(id))
+    }
+
+    /// Removes the ownership records for a name, so that no configuration owns a new object with that name.
+    pub fn disown(state: &View, kind: ObjectKind, key: &str) -> Vec<Change> {
+        state.ownership_ids(kind, key).into_iter().map(Change::remove::<Ownership>).collect()
     }
 
     /// Denies a user, a client or a key. The denial wins over concurrent changes on other nodes.

@@ -79,6 +79,8 @@ pub const TABLE: &[Kind] = &[
     denials(status::SAML_CERTIFICATES, "saml_certificate_statuses"),
     held::<StoredSection>(),
     held::<SiteLogo>(),
+    held::<super::Ownership>(),
+    held::<super::AppliedMark>(),
     held::<super::AppOrigin>(),
     held::<UpstreamIdentity>(),
     plain::<TrustedIssuer>(),

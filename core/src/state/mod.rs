@@ -33,6 +33,7 @@ mod mcp;
 mod member;
 pub mod name;
 mod node;
+mod ownership;
 mod peek;
 mod people_index;
 mod policy;
@@ -96,6 +97,7 @@ pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key
 pub use mcp::{McpClientKind, McpServerMark, canonical_mcp_resource, mcp_client_key};
 pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, TABLE, schema_of};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
+pub use ownership::{AppliedMark, ObjectKind, Ownership};
 pub use people_index::PeopleIndex;
 pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};
 pub use proxy_target::{ProxyOrigin, is_public_path};

@@ -17,6 +17,7 @@ pub mod app_passwords;
 pub mod audit;
 pub mod auth;
 pub mod clients;
+pub mod configuration;
 pub mod directory;
 pub mod error;
 pub mod groups;

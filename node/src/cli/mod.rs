@@ -42,7 +42,7 @@ struct Cli {
 
 const EXIT_CODES: &str = "Exit codes: 0 success, 1 failure, 2 usage or configuration error, \
                           3 change applied but not replicated to as many peers as --wait requires, \
-                          4 access denied (`symbolon why`).";
+                          4 access denied (`symbolon why`) or changes pending (`symbolon apply --plan`).";
 
 #[derive(Subcommand)]
 enum Command {

@@ -174,6 +174,8 @@ tasks! {
     SaveSettings save_settings 1 "an administrator saves and tests the mail settings",
     SettingsConflict settings_conflict 1 "two nodes change the same settings concurrently",
     RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
+    ApplyConflict apply_conflict 1 "pipelines apply configurations on two sides of a partition",
+    ApplyAfterDisabling apply_after_disabling 1 "a pipeline applies a configuration after an administrator's changes",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
 }
 
@@ -184,6 +186,7 @@ impl Task {
         matches!(self, OpenProtectedSite)
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
             || matches!(self, SignInWithKerberos | UseLdap)
+            || matches!(self, ApplyConflict | ApplyAfterDisabling)
             || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }

@@ -31,6 +31,8 @@ pub fn cell(key: &CellId) -> String {
         status::APP_PASSWORDS => format!("the app password revocations of {id}"),
         Origin::COLLECTION => format!("the identity source of user {id}"),
         Group::COLLECTION => format!("group {id}"),
+        symbolon_core::state::Ownership::COLLECTION => format!("the ownership of {}", id.replace('\u{1f}', " by ")),
+        symbolon_core::state::AppliedMark::COLLECTION => "the mark of an applied restriction".to_owned(),
         Membership::COLLECTION => {
             let (user, group) = Membership::parse(id).unwrap_or((id, ""));
             format!("the membership of user {user} in {group}")

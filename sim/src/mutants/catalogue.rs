@@ -6,13 +6,15 @@ use symbolon_core::mutants::Mutant::*;
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use super::{
-    api_tokens, app_passwords, forward_auth, invitations, kerberos, ldap, mcp, names, policies, saml, settings,
+    api_tokens, app_passwords, configuration, forward_auth, invitations, kerberos, ldap, mcp, names, policies, saml,
+    settings,
 };
 use crate::worlds::quick::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
     GENERAL,
     settings::BUGS,
+    configuration::BUGS,
     forward_auth::BUGS,
     policies::BUGS,
     api_tokens::BUGS,

@@ -15,6 +15,7 @@ macro_rules! plan {
 mod api_tokens;
 mod app_passwords;
 mod catalogue;
+mod configuration;
 mod forward_auth;
 mod invitations;
 mod kerberos;

@@ -11,9 +11,9 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
 use symbolon_core::state::{
-    Alias, AliasOwner, ApiToken, AppPassword, Capability, ClusterPolicies, Enrolments, EntryKind, FactorResets,
-    FilePolicyStart, InvitationUse, Member, RESTRICTIONS, SiteLogo, Statement, StatementKind, StoredSection,
-    UserInvitation,
+    Alias, AliasOwner, ApiToken, AppPassword, AppliedMark, Capability, ClusterPolicies, Enrolments, EntryKind,
+    FactorResets, FilePolicyStart, InvitationUse, Member, Ownership, RESTRICTIONS, SiteLogo, Statement,
+    StatementKind, StoredSection, UserInvitation,
 };
 use symbolon_core::state::{AppCertificates, SamlCertificate};
 use symbolon_core::testkit::{self, Disk};
@@ -69,6 +69,7 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
         without.collections.insert(FactorResets::COLLECTION.0);
         without.collections.insert(symbolon_core::state::AppOrigin::COLLECTION.0);
         without.collections.extend([StoredSection::COLLECTION.0, SiteLogo::COLLECTION.0]);
+        without.collections.extend([Ownership::COLLECTION.0, AppliedMark::COLLECTION.0]);
         let policies = [ClusterPolicies::COLLECTION, FilePolicyStart::COLLECTION, Enrolments::COLLECTION];
         without.collections.extend(policies.map(|collection| collection.0));
         without.collections.extend([ApiToken::COLLECTION.0, symbolon_core::state::status::API_TOKENS.0]);

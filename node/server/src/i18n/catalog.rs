@@ -13,6 +13,7 @@ use super::pattern::Pattern;
 const FILES: &[&str] = &[
     include_str!("../../texts/messages/admin.toml"),
     include_str!("../../texts/messages/cluster.toml"),
+    include_str!("../../texts/messages/configuration.toml"),
     include_str!("../../texts/messages/http.toml"),
     include_str!("../../texts/messages/ldap.toml"),
     include_str!("../../texts/messages/login.toml"),

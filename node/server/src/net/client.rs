@@ -20,6 +20,8 @@ use crate::pki::tls;
 const MAX_ANSWER_BYTES: usize = 4 << 20;
 /// Connecting, asking and reading together.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout and the largest response for a plan or an export, which cover a whole configuration.
+const CONFIGURATION_LIMITS: (Duration, usize) = (Duration::from_secs(120), 128 << 20);
 
 /// Asks nodes.
 pub struct Client {
@@ -171,13 +173,15 @@ impl Client {
         request.headers_mut().insert(header::HOST, host);
         // A node delays the response to a change for up to `timeout_ms` while it waits for peers.
         let wait_ms = request.uri().query().and_then(|query| query.split_once("&timeout_ms=")?.1.parse().ok());
-        let limit = TIMEOUT + Duration::from_millis(wait_ms.unwrap_or(0));
+        let is_configuration = request.uri().path().starts_with(symbolon_api::configuration::PATH);
+        let (timeout, max_bytes) = if is_configuration { CONFIGURATION_LIMITS } else { (TIMEOUT, MAX_ANSWER_BYTES) };
+        let limit = timeout + Duration::from_millis(wait_ms.unwrap_or(0));
         let answer = async {
             let mut connection = self.dialler.connect(&target).await?;
             let response =
                 connection.send_request(request).await.map_err(|e| format!("{}: {e}", target.authority))?;
             let (head, body) = response.into_parts();
-            let body = Limited::new(body, MAX_ANSWER_BYTES).collect().await.map_err(|e| e.to_string())?;
+            let body = Limited::new(body, max_bytes).collect().await.map_err(|e| e.to_string())?;
             Ok(Response::from_parts(head, body.to_bytes()))
         };
         let timeout = format!("{origin}: no response within {limit:?}");

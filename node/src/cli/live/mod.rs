@@ -9,6 +9,7 @@ mod changed;
 mod check;
 mod clients;
 mod cluster_settings;
+mod configuration;
 mod directory;
 mod fields;
 mod groups;
@@ -96,6 +97,12 @@ pub(super) enum LiveCommand {
     /// Manage the cluster's settings: mail, directory, upstream providers, branding and policies.
     #[command(subcommand)]
     Settings(cluster_settings::SettingsCommand),
+    /// Apply the users, groups, scopes, apps and settings in a directory of TOML files.
+    ///
+    /// The command shows a plan and asks for confirmation. A configuration changes only the objects that it owns.
+    Apply(configuration::ApplyArgs),
+    /// Write users, groups, scopes, apps and settings to TOML files for `symbolon apply`, without secrets.
+    Export(configuration::ExportArgs),
     /// Test the mail server configuration.
     #[command(subcommand)]
     Mail(mail::MailCommand),
@@ -212,6 +219,8 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Token(command) => command.run(node).await,
         LiveCommand::Directory(command) => command.run(node).await,
         LiveCommand::Settings(command) => command.run(node).await,
+        LiveCommand::Apply(args) => args.run(node).await,
+        LiveCommand::Export(args) => args.run(node).await,
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,
         LiveCommand::Audit(args) => args.run(node).await,

@@ -49,6 +49,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<FactorResets>,
     same::<StoredSection>,
     same::<SiteLogo>,
+    same::<Ownership>,
+    same::<AppliedMark>,
     same::<AppLogo>,
     same::<ApiToken>,
     same::<UserInvitation>,
@@ -148,6 +150,8 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&FactorResets { sub, resets: minicbor::decode(&[0x40]).expect("an empty byte string") }),
         of(&stored_section()),
         of(&SiteLogo { bytes: vec![7; 16] }),
+        of(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
+        of(&AppliedMark {}),
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
         of(&UserInvitation {

@@ -59,7 +59,7 @@ impl HttpNode {
     }
 
     /// Calls a path below `/api/admin/` with an API token.
-    async fn call_with(&self, held: &HeldToken, method: Method, path: &str, body: &Value) -> Result<Page> {
+    pub(super) async fn call_with(&self, held: &HeldToken, method: Method, path: &str, body: &Value) -> Result<Page> {
         let authorization = Some(format!("Bearer {}", held.token));
         self.send(HttpRequest { authorization, ..with_json(method, &format!("/api/admin/{path}"), body) }).await
     }

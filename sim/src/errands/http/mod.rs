@@ -9,6 +9,7 @@ mod admin;
 mod api_tokens;
 mod app_passwords;
 mod browser;
+mod configuration;
 mod console;
 mod dispatch;
 mod enrolment;

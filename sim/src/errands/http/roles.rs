@@ -109,7 +109,7 @@ impl Role {
         match self {
             _ if matches!(access, Public | Peer) => true,
             _ if self.api_token().is_some() && path.is_empty() => access == OwnPage,
-            Role::ReadOnlyToken => is_read,
+            Role::ReadOnlyToken => is_read || path == "configuration/plan",
             Role::HelpDeskToken => matches!(access, HelpDesk | FreshHelpDesk),
             Role::AdminToken => is_open_to_tokens && !needs_grant,
             Role::GrantedToken => is_open_to_tokens,

@@ -7,6 +7,7 @@ pub(super) mod app_passwords;
 mod audit;
 pub(super) mod bearer;
 mod clients;
+mod configuration;
 mod directory;
 pub(super) mod enrolment;
 mod failure_scan;
@@ -85,6 +86,7 @@ pub(super) fn routes() -> Routes {
         .merge(sessions::routes())
         .merge(settings::routes())
         .merge(settings_test::routes())
+        .merge(configuration::routes())
         .merge(mail::routes())
 }
 

@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use sha2::{Digest, Sha256};
+use symbolon_api::configuration;
 use symbolon_core::link::Place;
 use symbolon_core::login::operator::{self, OperatorProof, SCHEME, WINDOW_MS};
 use symbolon_core::time::Wall;
@@ -81,8 +82,12 @@ fn prove_secret(app: &App, headers: &HeaderMap, place: Place<'_>, body: &[u8]) -
 
 async fn judge(app: &App, header: &str, request: Request) -> Result<Request, ApiError> {
     let (mut parts, body) = request.into_parts();
-    let is_large = parts.uri.path().starts_with(settings::PATH);
-    let bytes = read::body(body, if is_large { settings::MAX_BODY_BYTES } else { MAX_JSON_BYTES }).await?;
+    let limit = match parts.uri.path() {
+        path if path.starts_with(settings::PATH) => settings::MAX_BODY_BYTES,
+        path if path.starts_with(configuration::PATH) => configuration::MAX_BODY_BYTES,
+        _ => MAX_JSON_BYTES,
+    };
+    let bytes = read::body(body, limit).await?;
     let view = app.handle.view();
     let node = view.identity.node;
     let key = view.nodes.get(&node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));

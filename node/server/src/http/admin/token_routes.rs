@@ -91,6 +91,9 @@ const ROUTES: &[(&str, Permission, Need)] = &[
     ("audit", Read, NO_TOKEN),
     ("directory/recheck", Never, Always(&[Change])),
     ("mail/test", Never, Always(&[Change])),
+    ("configuration", Read, NO_TOKEN),
+    ("configuration/plan", Never, Always(&[Read])),
+    ("configuration/apply", Never, Always(&[Change])),
     ("settings", Read, NO_TOKEN),
     ("settings/adopt", Never, Always(&[SETTINGS, ADMINISTRATORS])),
     ("settings/{}", Read, Section),
@@ -107,17 +110,12 @@ fn need_of(method: &Method, route: &str) -> Option<Need> {
 
 /// All permissions that a request needs. `route` is the router's path pattern, and `target` its first parameter.
 pub(super) fn permissions(view: &View, method: &Method, route: &str, target: &str) -> &'static [Permission] {
-    let has_help_desk = || view.memberships_in(&[&view.config.helper_group]).next().is_some();
     match need_of(method, route).unwrap_or(NO_TOKEN) {
         Always(permissions) => permissions,
         ChangeUser if view.find_user(target).is_some_and(|user| view.has_role(&user)) => &[ADMINISTRATORS],
         RenameGroup if view.confers_role(view.group_key(target)) => &[ADMINISTRATORS],
         ChangeUser | RenameGroup => &[Change],
-        Section if matches!(target, "pages" | "policies") => &[SETTINGS],
-        // The mail server receives the password links of help desk members, but never those of administrators.
-        Section if target == "mail" && !has_help_desk() => &[SETTINGS],
-        // A provider or the directory decides who signs in as a user, and can map its groups to roles.
-        Section => &[SETTINGS, ADMINISTRATORS],
+        Section => view.section_permissions(target),
     }
 }
 

@@ -33,6 +33,7 @@ pub(super) fn operations() -> Vec<Operation> {
         .into_iter()
         .flatten()
         .chain(super::settings::operations())
+        .chain(super::configuration::operations())
         .chain(super::api_tokens::operations())
         .chain(super::app_passwords::operations())
         .chain(super::saml::certificates())

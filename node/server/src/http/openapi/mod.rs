@@ -5,6 +5,7 @@ mod admin;
 mod api_tokens;
 mod app_passwords;
 mod apps;
+mod configuration;
 mod derived;
 mod operation;
 mod ops;

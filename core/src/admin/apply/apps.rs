@@ -1,0 +1,228 @@
+//! Applies an app: the profile, secret, access rule and denials.
+
+use serde_json::{Value as Json, json};
+
+use super::Fields;
+use super::draft::{Draft, Drafted, Names, names, patch, without};
+use super::objects::fields_of;
+use crate::admin::clients::{as_said, hash_of_given, replace_secret};
+use crate::admin::rename::stored_group;
+use crate::admin::{CreateGiven, EditClient, Given, SetDenial, access, new_client};
+use crate::ask::{Change, Refusal, Stop};
+use crate::fault::Invalid;
+use crate::oauth::grants::Grant;
+use crate::state::{AppDenial, AppProtocol, AppRule, Client, Member, SecondFactor, View, status};
+
+/// The field that a plan shows while an app has concurrent rules that differ.
+pub(super) const CONFLICT: &str = "conflicting_rules";
+/// The value of `for` that admits all users.
+const EVERYONE: &str = "everyone";
+const SECRET: &str = "client_secret";
+/// The scopes of an OpenID Connect app with redirect URIs whose files name none.
+const DEFAULT_SCOPE: &str = "openid profile email groups";
+
+// A rule is merged as the set of its terms, each of which grants access: its groups, and these two. No group name has
+// leading spaces.
+const ALL_USERS: &str = " everyone";
+const ONE_FACTOR: &str = " one-factor";
+
+pub(super) fn describe(state: &View, id: &str) -> Option<Fields> {
+    let mut fields = profile_of(state.get::<Client>(id)?);
+    let rules = rules(state, id);
+    let groups = rules.iter().filter_map(|rule| rule.groups.clone()).reduce(|one, other| &one & &other);
+    fields.insert("for".to_owned(), groups.map_or(json!(EVERYONE), |groups| json!(groups)));
+    if let Some(second_factor) = rules.iter().find_map(|rule| rule.second_factor) {
+        fields.insert("second_factor".to_owned(), json!(second_factor));
+    }
+    if rules.iter().any(|rule| (&rule.groups, rule.second_factor) != (&rules[0].groups, rules[0].second_factor)) {
+        fields.insert(CONFLICT.to_owned(), json!(true));
+    }
+    let denied: Names = state.denied_at(id).into_iter().map(str::to_owned).collect();
+    fields.extend((!denied.is_empty()).then(|| ("denied".to_owned(), json!(denied))));
+    Some(fields)
+}
+
+/// The profile without the fields that a new app would get anyway.
+fn profile_of(client: &Client) -> Fields {
+    let (mut fields, defaults) = (fields_of(client), json!(Client::default()));
+    let is_derived = |field: &str| match client.protocol() {
+        AppProtocol::OpenId => ["grant_types", "scope"].contains(&field),
+        protocol => protocol == AppProtocol::Mcp && field == "token_endpoint_auth_method",
+    };
+    fields.retain(|field, value| *value != defaults[field] || is_derived(field));
+    fields
+}
+
+/// The app's concurrent rules. One that this build cannot read admits no one.
+fn rules(state: &View, id: &str) -> Vec<AppRule> {
+    let closed = || AppRule { groups: Some(Names::new()), ..AppRule::default() };
+    state.app_rules(id).into_iter().map(|rule| rule.cloned().unwrap_or_else(closed)).collect()
+}
+
+fn is_closed(rule: &AppRule) -> bool {
+    rule.groups.as_ref().is_some_and(Names::is_empty)
+}
+
+/// The groups that `for` lists; `None` for all users.
+pub(super) fn allowed_groups(fields: &Fields) -> Result<Option<Names>, Invalid> {
+    match fields.get("for") {
+        Some(Json::Array(_)) => names(fields, "for").map(Some),
+        Some(value) if value == EVERYONE => Ok(None),
+        _ => Err(Invalid::new("for", "state who may use this app: a list of groups, or \"everyone\"")),
+    }
+}
+
+pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
+    let groups = allowed_groups(fields)?;
+    let second_factor = fields.get("second_factor").map(|value| serde_json::from_value(value.clone())).transpose();
+    let second_factor = second_factor.map_err(|problem| Invalid::new("second_factor", problem.to_string()))?;
+    let mut profile = without(fields, &["for", "second_factor", "denied"]);
+    profile.entry("client_name").or_insert_with(|| json!(draft.key));
+    if profile.contains_key("redirect_uris") {
+        profile.entry("scope").or_insert_with(|| json!(DEFAULT_SCOPE));
+    }
+    let stored = draft.state.get::<Client>(draft.key).cloned();
+    match &stored {
+        None => add(draft, new_client(&json!(profile))?)?,
+        Some(app) if app.is_self_registered == Some(true) => {
+            return Err(Invalid::new("client_id", "a self-registered app has this ID: choose a different ID").into());
+        }
+        Some(app) => {
+            let current = profile_of(app);
+            let wanted = if profile == current { profile } else { profile_of(&as_said(&json!(profile))?) };
+            if let Some(profile) = patch(&wanted, &current, |_| true) {
+                draft.decide(&EditClient { id: draft.key.to_owned(), profile })?;
+            }
+            set_secret(draft)?;
+        }
+    }
+    set_rule(draft, AppRule { groups, second_factor, former_groups: None }, stored.is_none())?;
+    set_denials(draft, &names(fields, "denied")?)
+}
+
+fn add(draft: &mut Draft<'_>, client: Client) -> Drafted {
+    let secret = draft.required_secret(SECRET)?.map(|secret| secret.to_owned().into());
+    let given = Given { id: Some(draft.key.to_owned()), secret, rule: Json::Null };
+    match draft.decide(&CreateGiven(client.clone(), given)) {
+        // The app is valid, and a plan does not generate the cluster's first SAML key.
+        Err(Stop::Work(_)) if draft.is_plan => {
+            draft.write(Change::reinstate(status::CLIENTS, draft.key))?;
+            draft.write(Change::put(draft.key, &client)?)?;
+        }
+        other => other?,
+    }
+    if let Some(hash) = draft.state.client_secret(draft.key).map(|secret| secret.current) {
+        draft.record_secret(SECRET, &hash);
+        if !draft.object.secrets.contains_key(SECRET) {
+            draft.note("secret_generated", SECRET);
+        }
+    }
+    Ok(())
+}
+
+fn set_secret(draft: &mut Draft<'_>) -> Drafted {
+    let object = draft.object;
+    let Some(Some(secret)) = object.secrets.get(SECRET) else { return Ok(()) };
+    let hash = hash_of_given(secret)?;
+    let current = draft.state.client_secret(draft.key).map(|secret| secret.current);
+    if draft.accepts_secret(SECRET, current.as_ref().map(|hash| &hash[..]), &hash) && current != Some(hash) {
+        let changes = replace_secret(&draft.context(), draft.key, (secret.as_str(), hash), Some(true))?;
+        changes.into_iter().try_for_each(|change| draft.write(change))?;
+    }
+    Ok(())
+}
+
+/// The terms of a rule. `known` lists the groups that a rule for all users implies.
+fn terms(groups: Option<&Names>, second_factor: Option<SecondFactor>, known: &Names) -> Names {
+    let mut terms = groups.cloned().unwrap_or_else(|| known | &Names::from([ALL_USERS.to_owned()]));
+    terms.remove(ONE_FACTOR);
+    terms.extend(second_factor.is_none().then(|| ONE_FACTOR.to_owned()));
+    terms
+}
+
+/// The app's concurrent rules that no configuration has written.
+fn manual_rules(draft: &Draft<'_>) -> Vec<AppRule> {
+    let origins = draft.state.values_by_origin(AppRule::COLLECTION, draft.key);
+    let rules = rules(&draft.state, draft.key).into_iter().zip(origins);
+    rules.filter(|(_, (_, is_applied))| !is_applied).map(|(rule, _)| rule).collect()
+}
+
+/// Whether an administrator has disabled the app, and the run must not reverse that.
+pub(super) fn is_disabled_by_administrator(draft: &Draft<'_>) -> bool {
+    !draft.overwrites() && manual_rules(draft).iter().any(is_closed)
+}
+
+fn set_rule(draft: &mut Draft<'_>, mut wanted: AppRule, is_new: bool) -> Drafted {
+    let stored = rules(&draft.state, draft.key);
+    let key =
+        |group: &String| stored_group(&draft.state, group, stored.iter().flat_map(|it| it.groups.iter().flatten()));
+    wanted.groups = wanted.groups.map(|groups| groups.iter().map(key).collect());
+    // A new app replaces the rule that a deleted one has left.
+    let manual = if is_new { Vec::new() } else { manual_rules(draft) };
+    if !is_new && is_disabled_by_administrator(draft) {
+        if !is_closed(&wanted) {
+            draft.note("disabled", "");
+        }
+        return Ok(());
+    }
+    let recorded = draft.record.clone();
+    let known = &recorded.granted | &recorded.withdrawn;
+    let terms_of = |rule: &AppRule| {
+        let groups = if is_closed(rule) { &rule.former_groups } else { &rule.groups };
+        terms(groups.as_ref(), rule.second_factor, &known)
+    };
+    // What an administrator withdrew counts even if a concurrent run still granted it.
+    let current = manual.iter().map(&terms_of).reduce(|one, other| &one & &other);
+    let current = current.or_else(|| stored.iter().map(&terms_of).reduce(|one, other| &one | &other));
+    let current = current.unwrap_or_else(|| terms(None, None, &known));
+    let granted = terms(wanted.groups.as_ref(), wanted.second_factor, &Names::new());
+    let (mut withdrawn, mut added) = draft.merge_access(&granted, &current);
+    if withdrawn.remove(ONE_FACTOR) {
+        draft.note("second_factor_required", "");
+        wanted.second_factor = Some(SecondFactor::Required);
+    }
+    if !withdrawn.is_empty() {
+        withdrawn.iter().for_each(|term| draft.note("access_removed", term.trim()));
+        added.retain(|term| !term.starts_with(' '));
+        wanted.groups = Some(&(&wanted.groups.unwrap_or_default() - &withdrawn) | &added);
+    }
+    // The record must keep describing the groups that the rule remembers while the app is disabled.
+    if is_closed(&wanted) {
+        draft.record = recorded;
+    }
+    let matches = |rule: &AppRule| (&rule.groups, rule.second_factor) == (&wanted.groups, wanted.second_factor);
+    if stored.iter().all(matches) && (wanted.is_open() || !(is_new || stored.is_empty())) {
+        return Ok(());
+    }
+    write_rule(draft, &json!({ "for": wanted.groups, "second_factor": wanted.second_factor }))
+}
+
+fn write_rule(draft: &mut Draft<'_>, rule: &Json) -> Drafted {
+    access::change_rule(&draft.state, draft.key, rule)?.map_or(Ok(()), |change| draft.write(change))
+}
+
+fn set_denials(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
+    let wanted: Names = listed.iter().filter_map(|user| Some(draft.state.find_named(user)?.to_string())).collect();
+    let current: Names = draft.state.denied_at(draft.key).into_iter().map(str::to_owned).collect();
+    for user in wanted.symmetric_difference(&current) {
+        let sub = draft.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
+        let denied = wanted.contains(user);
+        if denied || draft.may_lift(AppDenial::COLLECTION, &AppDenial::id(sub, draft.key)) {
+            let by = format!("configuration {}", draft.run.configuration);
+            draft.decide(&SetDenial { user: user.clone(), client: draft.key.to_owned(), denied, by })?;
+        } else {
+            draft.note("denied", user);
+        }
+    }
+    Ok(())
+}
+
+/// Closes the app to all users, and removes the grant types with which it gets tokens without a user.
+pub(super) fn disable(draft: &mut Draft<'_>) -> Drafted {
+    if !rules(&draft.state, draft.key).iter().any(is_closed) {
+        write_rule(draft, &json!({ "for": [] }))?;
+    }
+    let Some(mut app) = draft.state.get::<Client>(draft.key).cloned() else { return Ok(()) };
+    app.grants.retain(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
+    Change::edit(&draft.state, draft.key, &app)?.map_or(Ok(()), |change| draft.write(change))
+}

@@ -1,0 +1,165 @@
+//! A step in progress: a copy of the state that decisions write to, and the rules that preserve the changes of
+//! administrators.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
+use super::{Fields, Object, Run};
+use crate::ask::{Change, Context, Decision, Refusal, Stop};
+use crate::crdt::{Hlc, ReplicaId};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::{AppDenial, AppRule, AppliedMark, Collection, Member, Ownership, View, status};
+
+/// The collections in which it matters whether a configuration or an administrator wrote a restriction.
+const MARKED: [Collection; 4] = [status::USERS, status::CLIENTS, AppRule::COLLECTION, AppDenial::COLLECTION];
+
+pub(super) type Drafted<T = ()> = Result<T, Stop<Refusal>>;
+pub(super) type Names = BTreeSet<String>;
+
+pub(super) struct Draft<'a> {
+    /// The context with the state before the step.
+    pub on: &'a Context<'a>,
+    pub run: &'a Run,
+    pub object: &'a Object,
+    pub key: &'a str,
+    /// Whether the step is only planned, so that slow work can be left out.
+    pub is_plan: bool,
+    /// Whether the object existed, and the configuration did not own it.
+    pub is_foreign: bool,
+    /// The state after the changes so far.
+    pub state: View,
+    pub changes: Vec<Change>,
+    /// The ownership record, which the step updates.
+    pub record: Ownership,
+    /// The keys of the secrets that change.
+    pub new_secrets: Vec<String>,
+    pub notes: Vec<(&'static str, String)>,
+}
+
+impl Draft<'_> {
+    pub fn context(&self) -> Context<'_> {
+        Context { state: &self.state, known: self.on.known, now: self.on.now, crypto: self.on.crypto }
+    }
+
+    pub fn decide(&mut self, decision: &impl Decision<Fault = Refusal>) -> Drafted {
+        let (_, changes) = decision.judge(&self.context())?;
+        changes.into_iter().try_for_each(|change| self.write(change))
+    }
+
+    /// Makes a change, followed by its mark if it is a restriction.
+    pub fn write(&mut self, change: Change) -> Drafted {
+        let mark = change.cell().filter(|cell| MARKED.contains(&cell.collection)).map(AppliedMark::id);
+        let is_restriction = matches!(&change, Change::Put(_, value) if *value != status::reinstated());
+        let replica = ReplicaId { node: self.state.identity.node, incarnation: self.state.identity.incarnation };
+        let stamp = Hlc::at(self.state.read.wall);
+        match &change {
+            Change::Put(cell, value) => _ = self.state.cells.write(replica, cell.clone(), value.clone(), stamp),
+            Change::Remove(cell) => _ = self.state.cells.remove(replica, cell, stamp),
+            _ => {}
+        }
+        if let Some(cell) = change.cell() {
+            self.state.note_aliases(cell);
+            self.state.note_settings(cell);
+        }
+        self.changes.push(change);
+        match mark {
+            Some(id) if is_restriction => self.write(Change::put(id, &AppliedMark {})?),
+            Some(id) => self.write(Change::remove::<AppliedMark>(&id)),
+            None => Ok(()),
+        }
+    }
+
+    /// Discards all changes so far.
+    pub fn reset(&mut self) {
+        (self.state, self.changes) = (self.on.state.clone(), Vec::new());
+    }
+
+    pub fn note(&mut self, code: &'static str, subject: &str) {
+        self.notes.push((code, subject.to_owned()));
+    }
+
+    pub fn overwrites(&self) -> bool {
+        self.run.overwrite || mutants::on(Mutant::ApplyAlwaysOverwrites)
+    }
+
+    /// Whether the step may lift the restriction in a cell.
+    pub fn may_lift(&self, collection: Collection, id: &str) -> bool {
+        self.overwrites() || self.state.is_restricted_by_apply(collection, id)
+    }
+
+    /// Records the access that the files grant. Returns the part of it that an administrator has withdrawn, and the
+    /// access that only an administrator has granted.
+    pub fn merge_access(&mut self, wanted: &Names, current: &Names) -> (Names, Names) {
+        let (mut withdrawn, mut added) = (Names::new(), Names::new());
+        if !self.overwrites() && !self.is_foreign {
+            withdrawn = &(&self.record.granted | &self.record.withdrawn) - current;
+            added = &(current - &self.record.granted) - wanted;
+        }
+        (self.record.granted, self.record.withdrawn) = (wanted.clone(), &withdrawn - wanted);
+        (&withdrawn & wanted, added)
+    }
+
+    /// Whether the wanted secret applies. It does not if an administrator has set a different one.
+    pub fn accepts_secret(&mut self, key: &str, current: Option<&[u8]>, wanted: &[u8]) -> bool {
+        let is_own = |secret: &[u8]| self.record.secrets.contains(&fingerprint(key, secret));
+        if current.is_some_and(|current| current != wanted && !is_own(current)) && !self.overwrites() {
+            self.note("secret_rotated", key);
+            return false;
+        }
+        if current != Some(wanted) {
+            self.new_secrets.push(key.to_owned());
+        }
+        self.record_secret(key, wanted);
+        true
+    }
+
+    pub fn record_secret(&mut self, key: &str, secret: &[u8]) {
+        self.record.secrets.retain(|entry| entry.split(':').next() != Some(key));
+        self.record.secrets.insert(fingerprint(key, secret));
+    }
+
+    /// The value of a secret that the step has to store. Only a plan can do without it.
+    pub fn required_secret(&self, key: &str) -> Result<Option<&str>, Invalid> {
+        match self.object.secrets.get(key) {
+            Some(None) if !self.is_plan => Err(Invalid::new(key.to_owned(), "the value of this secret is required")),
+            secret => Ok(secret.and_then(Option::as_ref).map(|secret| secret.as_str())),
+        }
+    }
+}
+
+fn fingerprint(key: &str, secret: &[u8]) -> String {
+    format!("{key}:{}", blake3::hash(secret).to_hex())
+}
+
+/// The merge patch that sets the wanted fields and removes the removable others; `None` if they already match.
+pub(super) fn patch(wanted: &Fields, current: &Fields, is_removable: impl Fn(&str) -> bool) -> Option<Json> {
+    let mut patch = wanted.clone();
+    let removed = current.keys().filter(|field| !wanted.contains_key(*field) && is_removable(field));
+    patch.extend(removed.map(|field| (field.clone(), Json::Null)));
+    if patch.iter().all(|(field, value)| current.get(field) == Some(value)) {
+        return None;
+    }
+    for (field, value) in &mut patch {
+        if let (Json::Object(members), Some(Json::Object(former))) = (value, current.get(field)) {
+            for name in former.keys() {
+                members.entry(name.clone()).or_insert(Json::Null);
+            }
+        }
+    }
+    Some(Json::Object(patch))
+}
+
+/// Reads a field that lists names.
+pub(super) fn names(fields: &Fields, field: &'static str) -> Result<Names, Invalid> {
+    let list = fields.get(field).map_or(Ok(Names::new()), |list| serde_json::from_value(list.clone()));
+    list.map_err(|_| Invalid::new(field, "must be a list of names, in brackets"))
+}
+
+/// A copy of the fields without those that are named.
+pub(super) fn without(fields: &Fields, names: &[&str]) -> Fields {
+    let mut fields = fields.clone();
+    fields.retain(|field, _| !names.contains(&field.as_str()));
+    fields
+}

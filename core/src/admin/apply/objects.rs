@@ -1,0 +1,97 @@
+//! Reads objects from the state, in the form that they have in the files.
+
+use serde::Serialize;
+use serde_json::{Value as Json, json};
+
+use super::{Fields, apps, settings};
+use crate::state::{ClaimTypes, Claims, Client, Group, ObjectKind, OwnClaims, Profile, Scope, View, name};
+
+/// The key of the object that has this name, or that would be created with it.
+pub(super) fn key(state: &View, kind: ObjectKind, typed: &str) -> String {
+    match kind {
+        ObjectKind::User => state.find_named(typed).map_or_else(|| name::form(typed), |key| key.to_string()),
+        ObjectKind::Group => state.group_key(typed).to_owned(),
+        ObjectKind::Scope | ObjectKind::Settings | ObjectKind::App => typed.to_owned(),
+    }
+}
+
+/// The identity of an object; `None` if it does not exist. Groups and scopes have an empty one, and creating them
+/// removes the ownership records for their name instead.
+pub(super) fn identity(state: &View, kind: ObjectKind, key: &str) -> Option<String> {
+    match kind {
+        ObjectKind::Scope => state.get::<Scope>(key).map(|_| String::new()),
+        ObjectKind::Group => state.get::<Group>(key).map(|_| String::new()),
+        ObjectKind::Settings => settings::identity(state, key),
+        ObjectKind::User => state.user(key).map(|user| user.sub.to_string()),
+        ObjectKind::App => state.get::<Client>(key).map(|app| match app.creation {
+            Some(creation) => format!("{:032x}", u128::from_be_bytes(creation)),
+            None => app.created.0.to_string(),
+        }),
+    }
+}
+
+/// The fields of an object, without secrets; `None` if it does not exist.
+pub(super) fn describe(state: &View, kind: ObjectKind, key: &str) -> Option<Fields> {
+    match kind {
+        ObjectKind::Scope => {
+            let mut fields = fields_of(state.get::<Scope>(key)?);
+            fields.retain(|_, value| value.as_str() != Some(""));
+            Some(fields)
+        }
+        ObjectKind::Group => {
+            let group = state.get::<Group>(key)?;
+            Some(with_typed_claims(fields_of(group), group.claims.as_ref(), group.claim_types.as_ref()))
+        }
+        ObjectKind::Settings => settings::describe(state, key),
+        ObjectKind::User => {
+            let user = state.user(key)?;
+            let Profile { claims, claim_types, .. } = user.profile;
+            let mut fields = with_typed_claims(fields_of(user.profile), claims.as_ref(), claim_types.as_ref());
+            let groups: Vec<&str> = state.groups_of(key).collect();
+            fields.extend((!groups.is_empty()).then(|| ("groups".to_owned(), json!(groups))));
+            fields.extend(user.is_disabled.then(|| ("disabled".to_owned(), json!(true))));
+            Some(fields)
+        }
+        ObjectKind::App => apps::describe(state, key),
+    }
+}
+
+/// All objects that a configuration can manage, ordered by kind and key. This excludes self-registered apps, and users
+/// from a directory or provider unless a configuration has adopted them.
+pub fn export(state: &View) -> impl Iterator<Item = (ObjectKind, String, Fields)> + '_ {
+    let is_local =
+        |key: &str| state.profile_source(key).is_none() || !state.ownership_ids(ObjectKind::User, key).is_empty();
+    let scopes = state.all::<Scope>("").map(|(key, _)| (ObjectKind::Scope, key.to_string()));
+    let groups = state.all::<Group>("").map(|(key, _)| (ObjectKind::Group, key.to_string()));
+    let sections = state.sections().map(|(name, _)| name.to_string()).chain([settings::POLICIES.to_owned()]);
+    let users = state.all::<Profile>("").filter(move |(key, _)| is_local(key));
+    let apps = state.all::<Client>("").filter(|(_, app)| app.is_self_registered != Some(true));
+    let keys = scopes
+        .chain(groups)
+        .chain(sections.map(|key| (ObjectKind::Settings, key)))
+        .chain(users.map(|(key, _)| (ObjectKind::User, key.to_string())))
+        .chain(apps.map(|(key, _)| (ObjectKind::App, key.to_string())));
+    keys.filter_map(move |(kind, key)| {
+        let mut fields = describe(state, kind, &key)?;
+        fields.remove(apps::CONFLICT);
+        Some((kind, key, fields))
+    })
+}
+
+pub(super) fn fields_of(value: &impl Serialize) -> Fields {
+    match json!(value) {
+        Json::Object(fields) => fields,
+        _ => Fields::new(),
+    }
+}
+
+/// Replaces the stored lists and their types with the values that apps receive.
+fn with_typed_claims(mut fields: Fields, claims: Option<&Claims>, types: Option<&ClaimTypes>) -> Fields {
+    if let Some(values) = claims {
+        let own = OwnClaims { group: None, values, types };
+        let typed = values.keys().filter_map(|name| Some((name.clone(), own.told(name)?)));
+        fields.insert("claims".to_owned(), Json::Object(typed.collect()));
+    }
+    fields.retain(|field, value| field != "claim_types" && !value.as_object().is_some_and(Fields::is_empty));
+    fields
+}

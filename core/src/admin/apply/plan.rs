@@ -1,0 +1,142 @@
+//! Plans a whole configuration: the order of its steps, the references between objects, and the limit on removals.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value as Json;
+
+use super::draft::{Names, names};
+use super::objects::{describe, identity, key};
+use super::settings::POLICIES;
+use super::{Action, Fields, MAX_OBJECTS, MAX_PROBLEMS, Object, Plan, Problem, Run, apps, step};
+use crate::ask::{Actor, Context, Refusal, Stop};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::{Member, ObjectKind, Ownership, View};
+
+/// The scopes that need no definition.
+const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
+
+type Keys = BTreeSet<(ObjectKind, String)>;
+
+/// Computes what a run would do, without writing anything.
+///
+/// # Errors
+/// If the configuration's name is invalid, or if it has too many objects.
+pub fn plan(on: &Context<'_>, run: &Run, objects: &[Object]) -> Result<Plan, Refusal> {
+    Run::check_name(&run.configuration)?;
+    if objects.len() > MAX_OBJECTS {
+        return Err(Refusal::invalid("objects", format!("must contain at most {MAX_OBJECTS} entries")));
+    }
+    let (mut plan, mut listed) = (Plan::default(), Keys::new());
+    let problem =
+        |index, object: &Object, refusal| Problem { index, kind: object.kind, name: object.name.clone(), refusal };
+    let mut order = Vec::new();
+    for (index, object) in objects.iter().enumerate() {
+        if listed.insert((object.kind, key(on.state, object.kind, &object.name))) {
+            order.push((Some(index), object));
+        } else if plan.problems.len() < MAX_PROBLEMS {
+            let text = "another entry names the same object, in another spelling or by a former name: remove one";
+            plan.problems.push(problem(Some(index), object, Refusal::invalid("name", text)));
+        }
+    }
+    let owned = owned(on.state, &run.configuration);
+    let dropped: Keys = &owned - &listed;
+    let removals: Vec<Object> = dropped.iter().map(|(kind, key)| Object::new(*kind, key, None)).collect();
+    order.extend(removals.iter().map(|object| (None, object)));
+    order.sort_by_cached_key(|(_, object)| rank(on.state, run, object));
+    let mut state = on.state.clone();
+    for (index, object) in order {
+        if plan.problems.len() >= MAX_PROBLEMS {
+            break;
+        }
+        let references = check_references(&state, object, &listed, &dropped).map_err(Stop::Refused);
+        match references.and_then(|()| step::compute(&Context { state: &state, ..*on }, run, object, true)) {
+            Ok((step, after, _)) => {
+                state = after;
+                plan.steps.extend((step.action != Action::None || !step.notes.is_empty()).then_some((index, step)));
+            }
+            Err(Stop::Refused(refusal) | Stop::Punished(refusal, _) | Stop::Missing(_, refusal)) => {
+                plan.problems.push(problem(index, object, refusal));
+            }
+            Err(Stop::Work(_)) => return Err(Refusal::invalid("objects", "this change cannot be planned")),
+        }
+    }
+    plan.mass_removals = mass_removals(&plan, &owned, dropped.len() > 1 && dropped == owned);
+    Ok(plan)
+}
+
+/// The existing objects that a configuration owns.
+fn owned(state: &View, configuration: &str) -> Keys {
+    let records = state.ids(Ownership::COLLECTION, "").filter_map(|id| Ownership::parse(id));
+    let own = records.filter(|(kind, key, owner)| {
+        (*owner == configuration || mutants::on(Mutant::ApplyIgnoresOwner))
+            && identity(state, *kind, key).is_some_and(|it| state.owners(*kind, key, &it).contains_key(*owner))
+    });
+    own.map(|(kind, key, _)| (kind, key.to_owned())).collect()
+}
+
+/// Objects are written before those that refer to them, and removed after them. Administrators are appointed before
+/// others lose the role, and apps are removed before others can take their URLs.
+fn rank(state: &View, run: &Run, object: &Object) -> u8 {
+    let is_administrator = |fields: &Fields| {
+        let groups = names(fields, "groups").unwrap_or_default();
+        fields.get("disabled") != Some(&Json::Bool(true))
+            && groups.iter().any(|group| state.group_key(group) == state.config.admin_group)
+    };
+    match (object.kind, &object.fields) {
+        (ObjectKind::Scope | ObjectKind::Group, Some(_)) => 0,
+        // A policy that requires two-factor authentication can end the caller's session, but not an API token.
+        (ObjectKind::Settings, _) if object.name == POLICIES && matches!(run.actor, Actor::User(_)) => 8,
+        (ObjectKind::Settings, Some(_)) => 1,
+        (ObjectKind::User, Some(fields)) => 2 + u8::from(!is_administrator(fields)),
+        (ObjectKind::App, None) => 4,
+        (ObjectKind::App, Some(_)) => 5,
+        (ObjectKind::User, None) => 6,
+        (_, None) => 7,
+    }
+}
+
+/// The groups, users and scopes that an object's fields name.
+fn references(kind: ObjectKind, fields: &Fields) -> Result<Vec<(ObjectKind, String)>, Invalid> {
+    let scopes = fields.get("scope").and_then(Json::as_str).filter(|_| !fields.contains_key("mcp_resource"));
+    let scopes = scopes.unwrap_or_default().split_whitespace().filter(|scope| !STANDARD_SCOPES.contains(scope));
+    let lists: Vec<(ObjectKind, Names)> = match kind {
+        ObjectKind::User => vec![(ObjectKind::Group, names(fields, "groups")?)],
+        ObjectKind::App => vec![
+            (ObjectKind::Group, apps::allowed_groups(fields)?.unwrap_or_default()),
+            (ObjectKind::User, names(fields, "denied")?),
+            (ObjectKind::Scope, scopes.map(str::to_owned).collect()),
+        ],
+        ObjectKind::Scope | ObjectKind::Group | ObjectKind::Settings => Vec::new(),
+    };
+    Ok(lists.into_iter().flat_map(|(kind, names)| names.into_iter().map(move |name| (kind, name))).collect())
+}
+
+/// Each reference must name an object in the files, or an existing one that the run does not remove. The admin API
+/// allows references to undefined groups and scopes, so those that the object already has may stay.
+fn check_references(state: &View, object: &Object, listed: &Keys, dropped: &Keys) -> Result<(), Refusal> {
+    let Some(fields) = &object.fields else { return Ok(()) };
+    let stored = || {
+        let fields = describe(state, object.kind, &key(state, object.kind, &object.name));
+        fields.and_then(|fields| references(object.kind, &fields).ok()).unwrap_or_default()
+    };
+    for (kind, name) in references(object.kind, fields)? {
+        let target = (kind, key(state, kind, &name));
+        let is_known = || identity(state, kind, &target.1).is_some() || stored().contains(&target);
+        if !listed.contains(&target) && (dropped.contains(&target) || !is_known()) {
+            return Err(Refusal::not_found(kind.name(), name));
+        }
+    }
+    Ok(())
+}
+
+/// A run may remove a tenth of the objects of each kind, and always one, but never several that are all it owns.
+fn mass_removals(plan: &Plan, owned: &Keys, is_everything: bool) -> Vec<(ObjectKind, usize, usize)> {
+    let mut removed = BTreeMap::<ObjectKind, usize>::new();
+    for (_, step) in plan.steps.iter().filter(|(_, step)| matches!(step.action, Action::Disable | Action::Delete)) {
+        *removed.entry(step.kind).or_default() += 1;
+    }
+    let counts =
+        removed.into_iter().map(|(kind, count)| (kind, count, owned.iter().filter(|it| it.0 == kind).count()));
+    counts.filter(|(_, count, all)| is_everything || *count > (all / 10).max(1)).collect()
+}

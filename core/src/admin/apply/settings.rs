@@ -1,0 +1,85 @@
+//! Applies a section of the cluster's settings.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+
+use super::Fields;
+use super::draft::{Draft, Drafted};
+use super::objects::fields_of;
+use crate::admin::{RemoveSettings, SaveSettings, SetPolicies};
+use crate::ask::Refusal;
+use crate::state::{SectionName, SettingValue, View};
+
+/// The one section that is not a [`SectionName`].
+pub(super) const POLICIES: &str = "policies";
+
+/// The number of times that the section was removed; `None` if the cluster has no value for it.
+pub(super) fn identity(state: &View, key: &str) -> Option<String> {
+    if key == POLICIES {
+        return state.stored_policies().next().map(|_| String::new());
+    }
+    let name = SectionName::parse(key).filter(|name| state.section(name).is_some())?;
+    state.stored_sections(&name).iter().map(|value| value.removals).max().map(|count| count.to_string())
+}
+
+pub(super) fn describe(state: &View, key: &str) -> Option<Fields> {
+    if key == POLICIES {
+        return identity(state, key).map(|_| fields_of(&state.cluster_policies()));
+    }
+    let name = SectionName::parse(key)?;
+    let to_json = |value: &SettingValue| match value {
+        SettingValue::Text(text) => json!(text),
+        SettingValue::Flag(flag) => json!(flag),
+        SettingValue::Number(number) => json!(number),
+        SettingValue::List(items) => json!(items),
+    };
+    let values = state.section(&name)?.settings.values.iter().map(|(key, value)| (key.clone(), to_json(value)));
+    let logo = state.site_logo().filter(|_| name == SectionName::Pages);
+    Some(values.chain(logo.map(|logo| ("logo".to_owned(), json!(STANDARD.encode(&logo.bytes))))).collect())
+}
+
+pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
+    let object = draft.object;
+    let mut update = match object.checked.clone()? {
+        Some(update) => update,
+        None if draft.key == POLICIES && object.secrets.is_empty() => return set_policies(draft, fields),
+        None => return Err(Refusal::not_found("section", draft.key).into()),
+    };
+    let stored = update.based_on.clone().unwrap_or_default();
+    for (key, secret) in &object.secrets {
+        let (current, wanted) = (stored.secrets.get(key), update.settings.secrets.get(key).cloned());
+        let Some(wanted) = wanted else { continue };
+        match (secret, current) {
+            (None, Some(current)) if draft.is_plan => {
+                _ = update.settings.secrets.insert(key.clone(), current.clone())
+            }
+            (None, None) => {
+                draft.required_secret(key)?;
+                draft.new_secrets.push(key.clone());
+            }
+            (Some(_), _) if draft.accepts_secret(key, current.map(String::as_bytes), wanted.as_bytes()) => {}
+            // The stored secret stays, but never moves to another server.
+            _ => {
+                update.settings.secrets.remove(key);
+                update.settings.keep_secrets(&update.section, &stored, |omitted| omitted == key)?;
+            }
+        }
+    }
+    if draft.state.is_overridden(&update.section) {
+        draft.note("overridden", "");
+    }
+    draft.decide(&SaveSettings { updates: vec![update], same_users: draft.run.same_users })
+}
+
+fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
+    let author = draft.run.actor.user().map(str::to_owned);
+    draft.decide(&SetPolicies { values: json!(fields), replaces: true, author })
+}
+
+pub(super) fn remove(draft: &mut Draft<'_>) -> Drafted {
+    match SectionName::parse(draft.key) {
+        Some(section) => draft.decide(&RemoveSettings { section }),
+        None => set_policies(draft, &Fields::new()),
+    }
+}

@@ -1,0 +1,265 @@
+//! Computes the step for one object: ownership, the action, and the checks that apply to every kind.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value as Json, json};
+
+use super::draft::{Draft, Drafted, patch};
+use super::objects::{self, describe, identity};
+use super::{Action, FieldChange, Fields, Object, Run, Step, apps, settings, users};
+use crate::admin::token_guard::permission_for;
+use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, EditGroup, PutPlain, RemovePlain};
+use crate::ask::{Actor, Change, Context, Refusal};
+use crate::config::MAX_ID_BYTES;
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::{Kind, Member, Membership, ObjectKind, Ownership, Scope, View, status};
+
+type Owners = BTreeMap<String, Ownership>;
+type Effect = (Action, Vec<FieldChange>);
+
+const NOTHING: Effect = (Action::None, Vec::new());
+
+/// Returns the step, the state after it, and its changes.
+pub(super) fn compute(
+    on: &Context<'_>,
+    run: &Run,
+    object: &Object,
+    is_plan: bool,
+) -> Drafted<(Step, View, Vec<Change>)> {
+    let (kind, key) = (object.kind, objects::key(on.state, object.kind, &object.name));
+    let identity = identity(on.state, kind, &key);
+    let owners = identity.as_ref().map(|identity| on.state.owners(kind, &key, identity)).unwrap_or_default();
+    let own = owners.get(&run.configuration);
+    let own = own.or(owners.values().next().filter(|_| mutants::on(Mutant::ApplyIgnoresOwner)));
+    let mut draft = Draft {
+        on,
+        run,
+        object,
+        key: &key,
+        is_plan,
+        is_foreign: identity.is_some() && own.is_none(),
+        state: on.state.clone(),
+        changes: Vec::new(),
+        record: own.cloned().unwrap_or_default(),
+        new_secrets: Vec::new(),
+        notes: Vec::new(),
+    };
+    let (action, changes) = match &object.fields {
+        Some(fields) if identity.is_some() => draft.update(fields, &owners)?,
+        Some(fields) => draft.create(fields)?,
+        None if own.is_some() => draft.remove(&owners)?,
+        None => NOTHING,
+    };
+    draft.check_lockout()?;
+    draft.check_token(action)?;
+    let shown: Vec<Json> = changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
+    let hash = blake3::hash(json!([kind.name(), key, identity, shown]).to_string().as_bytes());
+    let digest = format!("{}:{}", action.name(), &hash.to_hex()[..32]);
+    let step = Step { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
+    Ok((step, draft.state, draft.changes))
+}
+
+impl Draft<'_> {
+    fn record_id(&self) -> String {
+        Ownership::id(self.object.kind, self.key, &self.run.configuration)
+    }
+
+    fn create(&mut self, fields: &Fields) -> Drafted<Effect> {
+        // Deleting with a configuration removes its record, and marks the status of an app.
+        let has_record = self.state.value(Ownership::COLLECTION, &self.record_id()).is_some();
+        let is_deleted_app = self.object.kind == ObjectKind::App && self.state.is_denied(status::CLIENTS, self.key);
+        if (has_record && !self.overwrites()) || (is_deleted_app && !self.may_lift(status::CLIENTS, self.key)) {
+            self.note("deleted", "");
+            return Ok(NOTHING);
+        }
+        self.set_fields(fields, None)?;
+        // Settings that equal the defaults are not stored.
+        if identity(&self.state, self.object.kind, self.key).is_none() {
+            self.reset();
+            return Ok(NOTHING);
+        }
+        self.take_ownership()?;
+        self.new_secrets = self.object.secrets.keys().cloned().collect();
+        Ok((Action::Create, self.difference(&Fields::new(), fields)))
+    }
+
+    fn update(&mut self, fields: &Fields, owners: &Owners) -> Drafted<Effect> {
+        let before = describe(&self.state, self.object.kind, self.key).unwrap_or_default();
+        let recorded = self.record.clone();
+        self.set_fields(fields, Some(&before))?;
+        let changes = self.changes_since(&before);
+        if changes.is_empty() {
+            self.reset();
+        }
+        if !self.is_foreign {
+            if self.record == recorded && changes.is_empty() {
+                return Ok(NOTHING);
+            }
+            self.store_record()?;
+            return Ok((if changes.is_empty() { Action::Record } else { Action::Update }, changes));
+        }
+        if self.run.adopt && (owners.is_empty() || self.run.overwrite) {
+            self.take_ownership()?;
+            return Ok((Action::Adopt, changes));
+        }
+        let Some(FieldChange { field, .. }) = changes.into_iter().next() else { return Ok(NOTHING) };
+        let problem = match owners.keys().next() {
+            Some(owner) => format!(
+                "differs from the existing value, and the configuration {owner} owns this object: change it there, or \
+                 take it over with --adopt --overwrite"
+            ),
+            None => {
+                "differs from the existing value, and this configuration did not create this object: use --adopt \
+                     to manage it"
+                    .to_owned()
+            }
+        };
+        Err(Invalid::new(field, problem).into())
+    }
+
+    fn set_fields(&mut self, fields: &Fields, before: Option<&Fields>) -> Drafted {
+        let (kind, name) = (self.object.kind, self.key.to_owned());
+        let secrets: &[&str] = match kind {
+            ObjectKind::User => &["password", "password_hash"],
+            ObjectKind::App => &["client_secret"],
+            ObjectKind::Settings => return settings::set(self, fields),
+            ObjectKind::Scope | ObjectKind::Group => &[],
+        };
+        if let Some(key) = self.object.secrets.keys().find(|key| !secrets.contains(&key.as_str())) {
+            return Err(Invalid::new(key.clone(), "unknown field; check the spelling of its name").into());
+        }
+        self.object.checked.clone()?;
+        let replacement = || before.map_or(Some(json!(fields)), |before| patch(fields, before, |_| true));
+        match kind {
+            ObjectKind::User => users::set(self, fields, before),
+            ObjectKind::App => apps::set(self, fields),
+            ObjectKind::Group => replacement().map_or(Ok(()), |fields| self.decide(&EditGroup { name, fields })),
+            _ => replacement().map_or(Ok(()), |fields| self.decide(&PutPlain { kind: scopes(), id: name, fields })),
+        }
+    }
+
+    fn remove(&mut self, owners: &Owners) -> Drafted<Effect> {
+        let (kind, name) = (self.object.kind, self.key.to_owned());
+        if owners.len() > 1 && !mutants::on(Mutant::ApplyRemovesShared) {
+            self.write(Change::remove::<Ownership>(&self.record_id()))?;
+            return Ok((Action::Release, Vec::new()));
+        }
+        if !self.run.delete {
+            let before = describe(&self.state, kind, self.key).unwrap_or_default();
+            match kind {
+                ObjectKind::User => users::set_disabled(self, true)?,
+                ObjectKind::App => apps::disable(self)?,
+                ObjectKind::Scope | ObjectKind::Group | ObjectKind::Settings => self.note("not_deleted", ""),
+            }
+            let action = if self.changes.is_empty() { Action::None } else { Action::Disable };
+            return Ok((action, self.changes_since(&before)));
+        }
+        let is_disabled = match kind {
+            ObjectKind::User => self.state.is_denied(status::USERS, &name) && !self.may_lift(status::USERS, &name),
+            kind => kind == ObjectKind::App && apps::is_disabled_by_administrator(self),
+        };
+        match kind {
+            ObjectKind::Scope => self.decide(&RemovePlain { kind: scopes(), id: name })?,
+            // The remaining memberships belong to administrators or to other configurations.
+            ObjectKind::Group if !self.overwrites() && has_member(&self.state, self.key, |_| true) => {
+                self.note("has_members", "");
+                return Ok(NOTHING);
+            }
+            ObjectKind::Group => self.decide(&DeleteGroup { name })?,
+            ObjectKind::Settings => settings::remove(self)?,
+            ObjectKind::User => self.decide(&DeleteUser { name })?,
+            ObjectKind::App => self.decide(&DeleteClient { id: name })?,
+        }
+        // A remaining record keeps the files from creating the object again, which would enable it.
+        if !is_disabled {
+            self.store_record()?;
+        }
+        Ok((Action::Delete, Vec::new()))
+    }
+
+    fn take_ownership(&mut self) -> Drafted {
+        if let Some(excess @ 1..) = self.record_id().len().checked_sub(MAX_ID_BYTES) {
+            let count = self.key.len().saturating_sub(excess);
+            return Err(Invalid::new("name", format!("must be at most {count} characters long")).into());
+        }
+        let mut former = Change::disown(&self.state, self.object.kind, self.key).into_iter();
+        former.try_for_each(|change| self.write(change))?;
+        self.store_record()
+    }
+
+    /// Writes the ownership record, or removes it if the object no longer exists.
+    fn store_record(&mut self) -> Drafted {
+        self.write(match identity(&self.state, self.object.kind, self.key) {
+            Some(identity) => Change::put(self.record_id(), &Ownership { identity, ..self.record.clone() })?,
+            None => Change::remove::<Ownership>(&self.record_id()),
+        })
+    }
+
+    fn changes_since(&self, before: &Fields) -> Vec<FieldChange> {
+        if self.changes.is_empty() {
+            return Vec::new();
+        }
+        self.difference(before, &describe(&self.state, self.object.kind, self.key).unwrap_or_default())
+    }
+
+    fn difference(&self, before: &Fields, after: &Fields) -> Vec<FieldChange> {
+        let mut fields: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+        fields.retain(|field| before.get(*field) != after.get(*field));
+        fields.extend(&self.new_secrets);
+        let change = |field: &String| {
+            let [from, to] = [before, after].map(|fields| fields.get(field).cloned().unwrap_or_default());
+            FieldChange { field: field.clone(), from, to }
+        };
+        fields.into_iter().map(change).collect()
+    }
+
+    /// Refuses a step that removes the caller's own access, or the last administrator's.
+    fn check_lockout(&self) -> Result<(), Invalid> {
+        let administers =
+            |state: &View, name: &str| state.is_admin(name) && state.user(name).is_some_and(|user| !user.is_disabled);
+        let is_demoted = |name: &str| administers(self.on.state, name) && !administers(&self.state, name);
+        if self.changes.is_empty() {
+            return Ok(());
+        }
+        if self.run.can_write() && self.run.actor.user().is_some_and(is_demoted) {
+            let problem = "this change would lock out the administrator who applies it, or who owns the API token: \
+                           apply it as another administrator";
+            return Err(Invalid::new("lockout", problem));
+        }
+        let group = &self.state.config.admin_group;
+        let has_administrator = |state: &View| has_member(state, group, |name| administers(state, name));
+        let may_be_last = match self.object.kind {
+            ObjectKind::User => is_demoted(self.key),
+            kind => kind == ObjectKind::Group && self.key == group && has_administrator(self.on.state),
+        };
+        if may_be_last && !has_administrator(&self.state) {
+            return Err(Invalid::new("lockout", "this change would leave no administrator: add another one first"));
+        }
+        Ok(())
+    }
+
+    /// Makes the checks of the API token guard, so that a plan reports a missing grant before anything is written.
+    fn check_token(&self, action: Action) -> Result<(), Refusal> {
+        let Actor::ApiToken(token) = &self.run.actor else { return Ok(()) };
+        if !self.run.can_write() || matches!(action, Action::None | Action::Record) {
+            return Ok(());
+        }
+        let mut needed: Vec<_> = self.changes.iter().map(|change| permission_for(self.on.state, change)).collect();
+        if self.object.kind == ObjectKind::Settings {
+            needed.extend(self.on.state.section_permissions(self.key));
+        }
+        needed.into_iter().try_for_each(|permission| token.check(permission)).map_err(Refusal::Forbidden)
+    }
+}
+
+/// Whether a group has a member who satisfies the condition.
+fn has_member(state: &View, group: &str, condition: impl Fn(&str) -> bool) -> bool {
+    let groups = [group];
+    let mut all = state.memberships_in(&groups).filter_map(Membership::parse);
+    all.any(|(user, _)| state.is_member(user, group) && condition(user))
+}
+
+fn scopes() -> &'static Kind {
+    Kind::of(Scope::COLLECTION).expect("scopes are in the table of collections")
+}

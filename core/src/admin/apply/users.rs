@@ -1,0 +1,75 @@
+//! Applies a user: the profile, group memberships and status.
+
+use serde_json::{Value as Json, json};
+
+use super::draft::{Draft, Drafted, Names, names, patch, without};
+use super::{Fields, Object};
+use crate::admin::{AddUser, EditUser, Password, SetDisabled, SetMembership};
+use crate::fault::Invalid;
+use crate::state::{Group, ObjectKind, status};
+
+/// Whether creating the object requires the node to hash a password.
+pub(super) fn has_password(object: &Object) -> bool {
+    object.kind == ObjectKind::User && object.secrets.contains_key("password")
+}
+
+pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> Drafted {
+    let profile = without(fields, &["groups", "disabled"]);
+    let disabled = fields.get("disabled").map_or(Some(false), Json::as_bool);
+    let disabled = disabled.ok_or_else(|| Invalid::new("disabled", "must be true or false"))?;
+    match before {
+        None => add(draft, &profile)?,
+        // Users edit their own profiles, so a field is removed only if the files have set it.
+        Some(before) => {
+            if let Some(profile) = patch(&profile, before, |field| draft.record.fields.contains(field)) {
+                draft.decide(&EditUser { name: draft.key.to_owned(), profile, password: None })?;
+            }
+        }
+    }
+    draft.record.fields = profile.keys().cloned().collect();
+    set_groups(draft, &names(fields, "groups")?)?;
+    set_disabled(draft, disabled)
+}
+
+fn add(draft: &mut Draft<'_>, profile: &Fields) -> Drafted {
+    let plain = draft.required_secret("password")?.map(|password| zeroize::Zeroizing::new(password.to_owned()));
+    let hash = draft.required_secret("password_hash")?.map(|hash| Password::Hash(hash.to_owned()));
+    // A plan checks the password without hashing it.
+    let password = plain.clone().filter(|_| !draft.is_plan).map(Password::Plain).or(hash);
+    draft.decide(&AddUser {
+        name: draft.object.name.clone(),
+        profile: json!(profile),
+        groups: Names::new(),
+        password,
+    })?;
+    if let Some((password, user)) = plain.zip(draft.state.user(draft.key)) {
+        draft.state.check_assigned_password(draft.key, user.profile, &password).map_err(Invalid::from)?;
+    }
+    Ok(())
+}
+
+fn set_groups(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
+    let keys = listed.iter().map(|group| draft.state.group_key(group).to_owned());
+    let (wanted, missing): (Names, Names) = keys.partition(|group| draft.state.get::<Group>(group).is_some());
+    let current: Names = draft.state.groups_of(draft.key).map(str::to_owned).collect();
+    let (withdrawn, added) = draft.merge_access(&wanted, &current);
+    missing.union(&withdrawn).for_each(|group| draft.note("membership_removed", group));
+    added.iter().for_each(|group| draft.note("membership_added", group));
+    let result = &(&wanted - &withdrawn) | &added;
+    for group in result.symmetric_difference(&current) {
+        let (user, belongs) = (draft.key.to_owned(), result.contains(group));
+        draft.decide(&SetMembership { user, group: group.clone(), belongs })?;
+    }
+    Ok(())
+}
+
+pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> Drafted {
+    if draft.state.is_denied(status::USERS, draft.key) == disabled {
+        return Ok(());
+    }
+    if !disabled && !draft.may_lift(status::USERS, draft.key) {
+        draft.note("disabled", "");
+        return Ok(());
+    }
+    draft.decide(&SetDisabled { name: draft.key.to_owned(), disabled })
+}

@@ -1,0 +1,174 @@
+//! What `symbolon apply` records: which configuration owns an object, and which writes were made by a configuration
+//! instead of an administrator. Neither record affects access, so builds that ignore them are safe.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use minicbor::{Decode, Encode};
+
+use super::{CellId, Collection, Member, Value, View, status};
+use crate::crdt::{Cell, Dot};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+
+/// Separates the object and the configuration in the ID of an ownership record.
+const BETWEEN: char = '\u{1f}';
+
+/// The kinds of objects that a configuration manages, in the order in which they are created.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ObjectKind {
+    /// A scope definition.
+    Scope,
+    /// A group.
+    Group,
+    /// A section of the cluster's settings.
+    Settings,
+    /// A user, with their group memberships.
+    User,
+    /// An app, with its access rule and denials.
+    App,
+}
+
+/// A configuration's claim to one object, and what it last applied. Each configuration has its own cell.
+#[derive(Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct Ownership {
+    /// Distinguishes the object from others that had or will have its name, for example by a user's `sub`.
+    #[n(0)]
+    pub identity: String,
+    /// The profile fields that the files set for a user.
+    #[n(1)]
+    pub fields: BTreeSet<String>,
+    /// The access that the files grant: a user's groups, or the terms of an app's rule.
+    #[n(2)]
+    pub granted: BTreeSet<String>,
+    /// The access that an administrator withdrew, and that the files no longer grant.
+    #[n(3)]
+    pub withdrawn: BTreeSet<String>,
+    /// The secrets that the configuration set, each as `KEY:HASH`.
+    #[n(4)]
+    pub secrets: BTreeSet<String>,
+}
+
+/// Marks the write that immediately precedes it as a configuration's. Any later or concurrent write to the same cell
+/// has no mark, so it is recognized as an administrator's even if the value is the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct AppliedMark {}
+
+impl ObjectKind {
+    /// All kinds.
+    pub const ALL: [ObjectKind; 5] = [Self::Scope, Self::Group, Self::Settings, Self::User, Self::App];
+
+    /// The name in the admin API and in the IDs of cells.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Scope => "scope",
+            Self::Group => "group",
+            Self::Settings => "settings",
+            Self::User => "user",
+            Self::App => "app",
+        }
+    }
+
+    /// The kind with this name.
+    pub fn parse(name: &str) -> Option<ObjectKind> {
+        Self::ALL.into_iter().find(|kind| kind.name() == name)
+    }
+}
+
+impl Ownership {
+    /// The ID of a configuration's record for an object.
+    pub fn id(kind: ObjectKind, key: &str, configuration: &str) -> String {
+        format!("{}/{key}{BETWEEN}{configuration}", kind.name())
+    }
+
+    /// The kind and key of the object, and the name of the configuration.
+    pub fn parse(id: &str) -> Option<(ObjectKind, &str, &str)> {
+        let (kind, rest) = id.split_once('/')?;
+        let (key, configuration) = rest.split_once(BETWEEN)?;
+        Some((ObjectKind::parse(kind)?, key, configuration))
+    }
+
+    /// Combines the records of concurrent runs.
+    fn join(mut self, other: Ownership) -> Ownership {
+        self.fields.extend(other.fields);
+        self.granted.extend(other.granted);
+        self.withdrawn.extend(other.withdrawn);
+        self.secrets.extend(other.secrets);
+        self
+    }
+}
+
+impl AppliedMark {
+    /// The ID of the mark for a cell.
+    pub fn id(cell: &CellId) -> String {
+        format!("{}/{}", cell.collection.0, cell.id)
+    }
+}
+
+impl View {
+    /// The IDs of all ownership records for a name, including those for former objects with that name.
+    pub fn ownership_ids(&self, kind: ObjectKind, key: &str) -> Vec<&str> {
+        let prefix = Ownership::id(kind, key, "");
+        self.ids(Ownership::COLLECTION, &prefix).map(|id| &**id).take_while(|id| id.starts_with(&prefix)).collect()
+    }
+
+    /// The configurations that own the object with this identity. A group, a scope or a section has several owners if
+    /// they created it concurrently.
+    pub fn owners(&self, kind: ObjectKind, key: &str, identity: &str) -> BTreeMap<String, Ownership> {
+        let record = |id: &str| {
+            let versions = self.cell(Ownership::COLLECTION, id)?.siblings();
+            let versions = versions.filter_map(|sibling| sibling.value.read::<Ownership>());
+            let own = versions.filter(|it| it.identity == identity || mutants::on(Mutant::OwnershipByName));
+            Some((Ownership::parse(id)?.2.to_owned(), own.cloned().reduce(Ownership::join)?))
+        };
+        self.ownership_ids(kind, key).into_iter().filter_map(record).collect()
+    }
+
+    /// The values of a cell, each with whether a configuration wrote it.
+    pub fn values_by_origin(&self, collection: Collection, id: &str) -> Vec<(&Value, bool)> {
+        let mark = AppliedMark::id(&CellId::new(collection, id));
+        let marks: Vec<_> = self.live_writes(AppliedMark::COLLECTION, &mark).collect();
+        let siblings = self.cell(collection, id).into_iter().flat_map(Cell::siblings);
+        let is_marked = |dot: Dot| {
+            marks.iter().any(|mark| {
+                *mark == dot.replica.dot(dot.seq + 1) || mutants::on(Mutant::ApplyLiftsConcurrentDisabling)
+            })
+        };
+        siblings.map(|sibling| (sibling.value, is_marked(sibling.dot))).collect()
+    }
+
+    /// Whether a cell has a restriction, and only configurations have written it.
+    pub fn is_restricted_by_apply(&self, collection: Collection, id: &str) -> bool {
+        let mut values = self.values_by_origin(collection, id);
+        values.retain(|(value, _)| status::denies(value));
+        !values.is_empty() && values.iter().all(|(_, is_applied)| *is_applied)
+    }
+}
+
+impl Member for Ownership {
+    const COLLECTION: Collection = Collection(68);
+    const NAME: &'static str = "ownerships";
+    const IS_SECRET: bool = true;
+
+    fn check(&self) -> Result<(), Invalid> {
+        Ok(())
+    }
+}
+
+impl Member for AppliedMark {
+    const COLLECTION: Collection = Collection(69);
+    const NAME: &'static str = "applied_marks";
+
+    fn check(&self) -> Result<(), Invalid> {
+        Ok(())
+    }
+}
+
+/// Omits the hashes of secrets.
+impl fmt::Debug for Ownership {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ownership").field("identity", &self.identity).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,318 @@
+//! Declarative configuration: the life cycles of objects, and the changes of administrators that a run preserves.
+
+use serde_json::{Value as Json, json};
+use symbolon_core::admin::apply::{self, Action, ApplySteps, MAX_BATCH_STEPS, MAX_OBJECTS, Object, Plan, Run};
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Actor, Change, Context, Known, Outcome, Question, Refusal};
+use symbolon_core::crdt::{Hlc, ReplicaId};
+use symbolon_core::state::{Client, Group, ObjectKind};
+
+use crate::oauth_fixture::{NOW, World};
+
+const SECRET: &str = "a-secret-of-sufficient-length";
+
+/// Makes a change that must be accepted.
+#[track_caller]
+fn make<T, Q: Question<Answer = Result<T, Refusal>>>(world: &mut World, question: &Q) {
+    let changes = match world.decide(question) {
+        Outcome::Done { answer: Ok(_), changes } => changes,
+        Outcome::Done { answer: Err(refusal), .. } => panic!("{refusal}"),
+        _ => panic!("{} is not decided", Q::NAME),
+    };
+    let replica = ReplicaId { node: world.view.identity.node, incarnation: world.view.identity.incarnation };
+    for change in changes {
+        match change {
+            Change::Put(cell, value) => world.put_value(cell.collection, &cell.id, value),
+            Change::Remove(cell) => {
+                world.view.cells.remove(replica, &cell, Hlc::at(NOW));
+                world.view.note_aliases(&cell);
+            }
+            _ => {}
+        }
+    }
+}
+
+fn run(flags: &str) -> Run {
+    let [adopt, delete, overwrite] = ["adopt", "delete", "overwrite"].map(|flag| flags.contains(flag));
+    let configuration = if flags.contains("other") { "other" } else { "main" }.to_owned();
+    let actor = if flags.contains("ada") { Actor::User("ada".into()) } else { Actor::Operator };
+    Run { configuration, actor, adopt, delete, overwrite, same_users: false }
+}
+
+/// `files` maps `KIND/NAME` to the fields of each object.
+fn objects(files: &Json) -> Vec<Object> {
+    let object = |(id, fields): (&String, &Json)| {
+        let (kind, name) = id.split_once('/').expect("KIND/NAME");
+        let mut fields = fields.as_object().expect("fields").clone();
+        let secret = fields.remove_entry("client_secret");
+        let secrets = secret.map(|(key, secret)| (key, secret.as_str().map(|text| text.to_owned().into())));
+        let object = Object::new(ObjectKind::parse(kind).expect("a kind"), name, Some(fields));
+        Object { secrets: secrets.into_iter().collect(), ..object }
+    };
+    files.as_object().expect("objects").iter().map(object).collect()
+}
+
+fn try_plan(world: &World, run: &Run, objects: &[Object]) -> Result<Plan, Refusal> {
+    let on = Context { state: &world.view, known: &Known::default(), now: world.reading(), crypto: &world.crypto };
+    apply::plan(&on, run, objects)
+}
+
+fn plan(world: &World, files: &Json, flags: &str) -> Plan {
+    try_plan(world, &run(flags), &objects(files)).expect("a plan")
+}
+
+fn steps(plan: &Plan, files: &Json, flags: &str) -> ApplySteps {
+    let mut listed: Vec<Option<Object>> = objects(files).into_iter().map(Some).collect();
+    let steps = plan.steps.iter().map(|(index, step)| {
+        let object = index.and_then(|index| listed[index].take());
+        (object.unwrap_or_else(|| Object::new(step.kind, &step.name, None)), step.digest.clone())
+    });
+    ApplySteps { run: run(flags), steps: steps.collect() }
+}
+
+/// Applies the files, checks that a second run would write nothing, and returns the codes of the notes.
+#[track_caller]
+fn apply(world: &mut World, files: &Json, flags: &str) -> Vec<&'static str> {
+    let planned = plan(world, files, flags);
+    assert!(planned.problems.is_empty(), "{:?}", planned.problems);
+    make(world, &steps(&planned, files, flags));
+    let again = plan(world, files, flags);
+    assert!(again.problems.is_empty() && again.steps.iter().all(|(_, it)| it.action == Action::None), "{again:?}");
+    planned.steps.iter().flat_map(|(_, step)| &step.notes).map(|(code, _)| *code).collect()
+}
+
+/// The field of the only problem, or the kind of the missing object.
+#[track_caller]
+fn problem(world: &World, files: &Json, flags: &str) -> String {
+    match plan(world, files, flags).problems.as_slice() {
+        [apply::Problem { refusal: Refusal::Invalid(invalid), .. }] => invalid.field.to_string(),
+        [apply::Problem { refusal: Refusal::NotFound { what, .. }, .. }] => (*what).to_owned(),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn export(world: &World) -> Json {
+    apply::export(&world.view).map(|(kind, key, fields)| (format!("{}/{key}", kind.name()), json!(fields))).collect()
+}
+
+fn files() -> Json {
+    json!({
+        "scope/pages": { "description": "Edit pages" },
+        "group/staff": { "claims": { "quota": 5, "teams": ["a"] } },
+        "group/guests": {},
+        "user/ada": { "name": "Ada", "email": "ada@example.org", "groups": ["staff"] },
+        "user/bob": { "groups": ["guests"] },
+        "app/wiki": {
+            "redirect_uris": ["https://wiki.example/back"], "scope": "openid pages",
+            "client_secret": SECRET, "for": ["guests", "staff"],
+        },
+    })
+}
+
+/// The files with other objects. Null removes an object.
+fn with(changes: Json) -> Json {
+    let mut all = files().as_object().expect("objects").clone();
+    all.extend(changes.as_object().expect("objects").clone());
+    all.retain(|_, fields| !fields.is_null());
+    all.into()
+}
+
+fn with_wiki(field: &str, value: Json) -> Json {
+    let mut all = files();
+    all["app/wiki"][field] = value;
+    all
+}
+
+fn applied() -> World {
+    let mut world = World::new();
+    apply(&mut world, &files(), "");
+    assert_eq!(world.view.may_use("ada", "wiki"), Ok(()));
+    world
+}
+
+fn secret(world: &World) -> Option<[u8; 32]> {
+    world.view.client_secret("wiki").map(|secret| secret.current)
+}
+
+#[test]
+fn reverting_a_removal_restores_the_objects() {
+    let removals = [
+        json!({ "app/wiki": null }),
+        json!({ "user/ada": null }),
+        json!({ "user/ada": { "name": "Ada" } }),
+        json!({ "app/wiki": null, "user/ada": null, "group/staff": null, "scope/pages": null }),
+    ];
+    for (removal, flags) in removals.iter().flat_map(|removal| [(removal, ""), (removal, "delete")]) {
+        let mut world = applied();
+        let before = (export(&world), secret(&world));
+        apply(&mut world, &with(removal.clone()), flags);
+        let exists = world.view.get::<Client>("wiki").is_some();
+        assert!(!exists || world.view.may_use("ada", "wiki").is_err(), "{removal} {flags}");
+        assert_eq!(exists, flags.is_empty() || removal.get("app/wiki").is_none());
+        assert!(apply(&mut world, &files(), "").is_empty(), "{removal} {flags}");
+        assert_eq!((export(&world), secret(&world)), before, "{removal} {flags}");
+    }
+}
+
+#[test]
+fn removed_service_loses_its_grant_until_it_returns() {
+    let (mut world, files) = (World::new(), json!({ "app/job": { "for": [], "client_secret": SECRET } }));
+    for (files, has_grant) in [(&files, true), (&json!({}), false), (&files, true)] {
+        apply(&mut world, files, "");
+        assert_eq!(
+            world.view.get::<Client>("job").expect("the app").grants.contains("client_credentials"),
+            has_grant
+        );
+    }
+}
+
+#[test]
+fn changes_of_administrators_stay_unless_overwritten() {
+    fn edit(world: &mut World, profile: Json) {
+        make(world, &EditClient { id: "wiki".into(), profile });
+    }
+    fn deny(world: &mut World) {
+        make(world, &SetDenial { user: "ada".into(), client: "wiki".into(), denied: true, by: "operator".into() });
+    }
+    fn join(world: &mut World, group: &str, belongs: bool) {
+        make(world, &SetMembership { user: "ada".into(), group: group.into(), belongs });
+    }
+    let cases: [(&str, fn(&mut World)); 11] = [
+        ("disabled", |world| make(world, &SetDisabled { name: "ada".into(), disabled: true })),
+        ("disabled", |world| edit(world, json!({ "for": [] }))),
+        ("deleted", |world| make(world, &DeleteUser { name: "ada".into() })),
+        ("deleted", |world| make(world, &DeleteClient { id: "wiki".into() })),
+        ("deleted", |world| make(world, &DeleteGroup { name: "staff".into() })),
+        ("membership_removed", |world| join(world, "staff", false)),
+        ("membership_added", |world| join(world, "guests", true)),
+        ("access_removed", |world| edit(world, json!({ "for": ["guests"] }))),
+        ("second_factor_required", |world| edit(world, json!({ "second_factor": "required" }))),
+        ("denied", deny),
+        ("secret_rotated", |world| make(world, &RotateSecret { id: "wiki".into() })),
+    ];
+    for (code, change) in cases {
+        let mut world = applied();
+        let original = (export(&world), secret(&world));
+        change(&mut world);
+        let changed = (export(&world), secret(&world));
+        assert!(apply(&mut world, &files(), "").contains(&code), "{code}");
+        assert_eq!((export(&world), secret(&world)), changed, "{code}");
+        apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "");
+        assert!(apply(&mut world, &files(), "").contains(&code), "{code} after a revert");
+        assert_eq!((export(&world), secret(&world)), changed, "{code} after a revert");
+        apply(&mut world, &files(), "overwrite");
+        assert_eq!((export(&world), secret(&world)), original, "{code}");
+    }
+}
+
+#[test]
+fn administrator_can_take_over_a_disabling() {
+    let mut world = applied();
+    apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "");
+    make(&mut world, &SetDisabled { name: "ada".into(), disabled: true });
+    make(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "for": [] }) });
+    assert_eq!(apply(&mut world, &files(), ""), ["disabled", "disabled"]);
+    apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "delete");
+    assert_eq!(apply(&mut world, &files(), ""), ["deleted", "deleted"]);
+}
+
+#[test]
+fn files_change_their_own_denials_and_secret() {
+    let mut world = applied();
+    let first = secret(&world);
+    apply(&mut world, &with_wiki("denied", json!(["Ada"])), "");
+    assert!(world.view.may_use("ada", "wiki").is_err());
+    assert!(apply(&mut world, &with_wiki("client_secret", json!(SECRET.repeat(2))), "").is_empty());
+    assert!(world.view.may_use("ada", "wiki").is_ok() && secret(&world) != first);
+}
+
+#[test]
+fn export_matches_for_any_configuration_and_differences_need_adoption() {
+    let mut world = applied();
+    make(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
+    make(&mut world, &SetDisabled { name: "bob".into(), disabled: true });
+    world.put("registered", &Client { name: "R".into(), is_self_registered: Some(true), ..Client::default() });
+    let exported = export(&world);
+    assert!(exported.get("app/registered").is_none() && exported["group/staff"]["claims"]["quota"] == 5);
+    for flags in ["", "other"] {
+        let plan = plan(&world, &exported, flags);
+        let is_same = plan.steps.iter().all(|(_, step)| matches!(step.action, Action::None | Action::Record));
+        assert!(is_same && plan.problems.is_empty(), "{plan:?}");
+    }
+    let unowned = json!({ "scope/read": { "description": "Read" } });
+    let owned = json!({ "user/lovelace": { "name": "Lady", "groups": ["staff"] } });
+    assert_eq!(problem(&world, &unowned, "other"), "description");
+    assert_eq!(problem(&world, &owned, "other adopt"), "name");
+    apply(&mut world, &unowned, "other adopt");
+    apply(&mut world, &owned, "other adopt overwrite");
+    apply(&mut world, &json!({}), "delete");
+    let left = export(&world);
+    assert!(left["user/ada"]["name"] == "Lady" && left["group/staff"].is_object() && left.get("user/bob").is_none());
+}
+
+#[test]
+fn object_that_an_administrator_created_again_is_not_owned() {
+    let mut world = applied();
+    make(&mut world, &DeleteUser { name: "bob".into() });
+    make(&mut world, &AddUser { name: "bob".into(), profile: json!({}), groups: [].into(), password: None });
+    make(&mut world, &DeleteGroup { name: "guests".into() });
+    make(&mut world, &EditGroup { name: "guests".into(), fields: json!({}) });
+    apply(&mut world, &json!({}), "delete");
+    assert!(world.view.user("bob").is_some() && world.view.get::<Group>("guests").is_some());
+    assert!(world.view.user("ada").is_none());
+}
+
+#[test]
+fn invalid_configurations_are_reported() {
+    let world = applied();
+    for (files, expected) in [
+        (with(json!({ "app/new": { "redirect_uris": ["https://new.example/"] } })), "for"),
+        (with_wiki("for", json!(["staf"])), "group"),
+        (with_wiki("denied", json!(["eve"])), "user"),
+        (with(json!({ "scope/pages": null })), "scope"),
+        (with(json!({ "user/Bob": { "groups": ["guests"] } })), "name"),
+        (with(json!({ "user/eve": { "disabled": "yes" } })), "disabled"),
+        (with(json!({ format!("scope/{}", "s".repeat(250)): {} })), "name"),
+    ] {
+        assert_eq!(problem(&world, &files, ""), expected, "{files}");
+    }
+    let many: Vec<Object> = (0..=MAX_OBJECTS).map(|_| Object::new(ObjectKind::Group, "g", None)).collect();
+    assert!(try_plan(&world, &run(""), &many).is_err());
+    let groups: Json = (0..=MAX_BATCH_STEPS).map(|number| (format!("group/{number}"), json!({}))).collect();
+    let batch = steps(&plan(&world, &groups, "other"), &groups, "other");
+    assert!(matches!(world.decide(&batch), Outcome::Done { answer: Err(_), .. }));
+}
+
+#[test]
+fn removing_more_than_a_tenth_needs_confirmation() {
+    let users = |count: usize| -> Json { (0..count).map(|number| (format!("user/u{number}"), json!({}))).collect() };
+    for (owned, kept, stops) in [(1, 0, false), (2, 1, false), (3, 1, true), (30, 27, false), (30, 26, true)] {
+        let mut world = World::new();
+        apply(&mut world, &users(owned), "");
+        assert_eq!(!plan(&world, &users(kept), "").mass_removals.is_empty(), stops, "{kept} of {owned}");
+    }
+    let mut world = World::new();
+    apply(&mut world, &json!({ "user/ada": {}, "app/job": { "for": "everyone" } }), "");
+    assert!(!plan(&world, &json!({ "group/unrelated": {} }), "").mass_removals.is_empty());
+}
+
+#[test]
+fn caller_and_last_administrator_keep_their_role() {
+    let mut world = World::new();
+    let admins = world.view.config.admin_group.clone();
+    let files = |ada: &[&str], zoe: &[&str]| json!({ format!("group/{admins}"): {}, "user/ada": { "groups": ada }, "user/zoe": { "groups": zoe } });
+    apply(&mut world, &files(&[&admins], &[]), "");
+    assert_eq!(problem(&world, &files(&[], &[]), ""), "lockout");
+    assert_eq!(problem(&world, &files(&[], &[&admins]), "ada"), "lockout");
+    apply(&mut world, &files(&[], &[&admins]), "");
+}
+
+#[test]
+fn step_that_differs_from_the_plan_writes_nothing() {
+    let mut world = applied();
+    let files = with(json!({ "group/new": {}, "user/bob": { "name": "Bob", "groups": ["guests"] } }));
+    let planned = steps(&plan(&world, &files, ""), &files, "");
+    make(&mut world, &EditUser { name: "bob".into(), profile: json!({ "name": "Robert" }), password: None });
+    let Outcome::Done { answer: Err(Refusal::Invalid(invalid)), changes } = world.decide(&planned) else { panic!() };
+    assert!(invalid.field == ApplySteps::OUTDATED && changes.is_empty());
+}

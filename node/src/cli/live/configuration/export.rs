@@ -1,0 +1,104 @@
+//! `symbolon export`: writes the cluster's objects as files that `symbolon apply` reads.
+
+use std::path::PathBuf;
+
+use serde_json::{Map, Value, json};
+use symbolon_api::configuration::{ConfigurationExport, ConfigurationObject, ExportQuery, PATH};
+use symbolon_core::admin::apply::Run;
+
+use super::files::{self, TABLES};
+use crate::cli::Failure;
+use crate::cli::live::reach::RemoteNode;
+use crate::cli::live::{query_string, show};
+
+/// The arguments of `symbolon export`.
+#[derive(clap::Args)]
+pub(in crate::cli) struct ExportArgs {
+    /// The directory to write to. It is created if it does not exist.
+    dir: PathBuf,
+    /// The name of the configuration.
+    #[arg(long, default_value = "main")]
+    name: String,
+    /// Leave out all users.
+    #[arg(long)]
+    no_users: bool,
+    /// Write to a directory that already contains .toml files, and replace those of an earlier export.
+    #[arg(long)]
+    force: bool,
+}
+
+impl ExportArgs {
+    pub(in crate::cli::live) async fn run(&self, node: &RemoteNode) -> Result<(), Failure> {
+        let dir = self.dir.display();
+        Run::check_name(&self.name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
+        if !self.force && self.dir.exists() && !files::list(&self.dir)?.is_empty() {
+            return Err(Failure::Usage(format!(
+                "{dir} already contains .toml files: use another directory, or --force"
+            )));
+        }
+        let query = query_string(&ExportQuery { no_users: self.no_users });
+        let ConfigurationExport { objects } = node.get(&format!("{PATH}?{query}")).await?;
+        let failed = |problem: std::io::Error| Failure::Failed(format!("{dir}: {problem}"));
+        let write =
+            |name: &str, text: String| std::fs::write(self.dir.join(format!("{name}.toml")), text).map_err(failed);
+        std::fs::create_dir_all(&self.dir).map_err(failed)?;
+        let mut counts = Map::new();
+        for (table, kind) in TABLES {
+            let entries: Vec<String> =
+                objects.iter().filter(|it| it.kind == kind).map(|it| entry(table, it)).collect();
+            counts.insert(table.to_owned(), json!(entries.len()));
+            write(table, entries.join("\n"))?;
+        }
+        write("configuration", format!("name = {}\n", quoted(&self.name)))?;
+        if node.json {
+            return show::json(&json!({ "name": self.name, "directory": dir.to_string(), "exported": counts }));
+        }
+        let counts: Vec<String> = counts.iter().map(|(table, count)| format!("{table}: {count}")).collect();
+        show::line(&format!(
+            "exported configuration {} to {dir}, without secrets ({})\nTo manage these objects from the files, run: \
+             symbolon apply {dir} --adopt",
+            self.name,
+            counts.join(", ")
+        ))
+    }
+}
+
+fn entry(table: &str, object: &ConfigurationObject) -> String {
+    let comment = object.current_name.as_deref().map(|name| format!("# Renamed to {}.\n", quoted(name)));
+    let name = if table == "settings" { object.name.clone() } else { key(&object.name) };
+    let lines: String = assignments(object.fields.iter().flatten()).map(|line| line + "\n").collect();
+    format!("{}[{table}.{name}]\n{lines}", comment.unwrap_or_default())
+}
+
+/// TOML has no null, so such members are left out.
+fn assignments<'a>(fields: impl Iterator<Item = (&'a String, &'a Value)>) -> impl Iterator<Item = String> {
+    fields.filter(|(_, value)| !value.is_null()).map(|(name, value)| format!("{} = {}", key(name), literal(value)))
+}
+
+/// A TOML value on one line, so that a diff shows one line for each changed field.
+pub(super) fn literal(value: &Value) -> String {
+    match value {
+        Value::String(text) => quoted(text),
+        Value::Array(items) => format!("[{}]", items.iter().map(literal).collect::<Vec<_>>().join(", ")),
+        Value::Object(members) => format!("{{ {} }}", assignments(members.iter()).collect::<Vec<_>>().join(", ")),
+        Value::Null | Value::Bool(_) | Value::Number(_) => value.to_string(),
+    }
+}
+
+fn key(name: &str) -> String {
+    let is_bare = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+    if is_bare { name.to_owned() } else { quoted(name) }
+}
+
+/// A basic string. Characters that an editor may take for line breaks, or that reorder text, are escaped.
+fn quoted(text: &str) -> String {
+    let escape = |char: char| match char {
+        '"' | '\\' => format!("\\{char}"),
+        '\n' => "\\n".to_owned(),
+        '\0'..='\u{1f}' | '\u{7f}'..='\u{9f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}' => {
+            format!("\\u{:04X}", u32::from(char))
+        }
+        _ => char.to_string(),
+    };
+    format!("\"{}\"", text.chars().map(escape).collect::<String>())
+}

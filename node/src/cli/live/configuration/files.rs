@@ -1,0 +1,318 @@
+//! Reads a directory of TOML files, and records where each object and field is defined.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Map, Value, json};
+use symbolon_api::configuration::{ConfigurationObject, MAX_BODY_BYTES};
+use symbolon_core::admin::apply::{MAX_OBJECTS, MAX_PROBLEMS, Run};
+use symbolon_core::config::Policies;
+use symbolon_core::state::{Client, Group, Profile, Scope, SectionName, schema_of};
+use symbolon_server::config::decode_text;
+use symbolon_server::settings;
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+use super::secrets::SecretArgs;
+use crate::cli::Failure;
+use crate::cli::live::show::printable;
+
+/// The most files and subdirectories that are examined.
+const MAX_ENTRIES: usize = 100_000;
+/// The top-level tables, each with the kind of its objects.
+pub(super) const TABLES: [(&str, &str); 5] =
+    [("scopes", "scope"), ("groups", "group"), ("settings", "settings"), ("users", "user"), ("apps", "app")];
+/// Keys that other formats use, each with its counterpart.
+const SYNONYMS: [(&str, &str); 5] = [
+    ("name", "client_name"),
+    ("secret", "client_secret"),
+    ("groups", "for"),
+    ("clients", "apps"),
+    ("deny", "denied"),
+];
+
+/// The keys of an object, each with whether it is a secret.
+type Keys = BTreeMap<String, bool>;
+
+/// The contents of a directory.
+#[derive(Default)]
+pub(super) struct Configuration {
+    pub(super) name: String,
+    pub(super) objects: Vec<ConfigurationObject>,
+    /// The location of each object.
+    pub(super) locations: Vec<Location>,
+}
+
+/// Where an object is defined.
+pub(super) struct Location {
+    file: String,
+    line: usize,
+    fields: BTreeMap<String, usize>,
+}
+
+/// A file that is being read.
+struct Source<'a> {
+    path: &'a Path,
+    line_starts: Vec<usize>,
+}
+
+struct Reader<'a> {
+    secrets: &'a SecretArgs,
+    configuration: Configuration,
+    /// The name that a file states, and where.
+    name: Option<(String, String)>,
+    /// The position of each object, by kind and name.
+    seen: BTreeMap<(&'static str, String), usize>,
+    keys: BTreeMap<&'static str, Keys>,
+    errors: Vec<String>,
+}
+
+impl Location {
+    /// `FILE:LINE` of a field, or of the object if it lacks the field.
+    pub(super) fn of(&self, field: &str) -> String {
+        format!("{}:{}", self.file, self.fields.get(field).unwrap_or(&self.line))
+    }
+}
+
+impl Source<'_> {
+    fn line(&self, offset: usize) -> usize {
+        self.line_starts.partition_point(|start| *start <= offset)
+    }
+
+    fn at(&self, offset: usize) -> String {
+        format!("{}:{}", self.path.display(), self.line(offset))
+    }
+}
+
+/// Reads all files. `name` is the value of `--name`.
+pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Result<Configuration, Failure> {
+    let usage = |problem: &str| Failure::Usage(format!("{}: {problem}", dir.display()));
+    let paths = list(dir)?;
+    if paths.is_empty() {
+        return Err(usage("the directory contains no .toml files; `symbolon export DIR` creates some"));
+    }
+    let (configuration, seen, errors) = Default::default();
+    let mut reader = Reader { secrets, configuration, name: None, seen, keys: known_keys(), errors };
+    paths.iter().for_each(|path| reader.read_file(path));
+    let Reader { configuration, name: stated, errors, .. } = reader;
+    if !errors.is_empty() {
+        return Err(Failure::Usage(errors.join("\n")));
+    }
+    if configuration.objects.len() > MAX_OBJECTS {
+        return Err(too_large(dir));
+    }
+    let name = match (stated, name) {
+        (Some((stated, at)), Some(name)) if stated != name => {
+            return Err(Failure::Usage(format!("{at}: the configuration is named {stated:?}: omit --name")));
+        }
+        (Some((stated, _)), _) => stated,
+        (None, _) if configuration.objects.is_empty() => return Err(usage("the files define no objects")),
+        (None, Some(name)) => name.to_owned(),
+        (None, None) => {
+            return Err(usage(
+                "the configuration has no name: add name = \"NAME\" at the top of a file, or pass --name",
+            ));
+        }
+    };
+    Run::check_name(&name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
+    Ok(Configuration { name, ..configuration })
+}
+
+pub(super) fn too_large(dir: &Path) -> Failure {
+    let limits = format!("{MAX_OBJECTS} objects or {} MiB", MAX_BODY_BYTES >> 20);
+    Failure::Usage(format!("{}: the configuration exceeds {limits}: split it into several", dir.display()))
+}
+
+/// The .toml files below a directory, sorted. Hidden entries are skipped.
+pub(super) fn list(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let (mut pending, mut files, mut entries, mut bytes) = (vec![dir.to_owned()], Vec::new(), 0, 0);
+    let failed = |path: &Path, problem: std::io::Error| Failure::Usage(format!("{}: {problem}", path.display()));
+    while let Some(directory) = pending.pop() {
+        for entry in std::fs::read_dir(&directory).map_err(|problem| failed(&directory, problem))? {
+            let entry = entry.map_err(|problem| failed(&directory, problem))?;
+            let path = entry.path();
+            if entry.file_name().as_encoded_bytes().starts_with(b".") {
+                continue;
+            }
+            entries += 1;
+            if entries > MAX_ENTRIES {
+                return Err(Failure::Usage(format!("{}: contains more than {MAX_ENTRIES} files", dir.display())));
+            }
+            if path.is_dir() {
+                pending.push(path);
+            } else if path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml")) {
+                // Skipping an unreadable file would disable its objects.
+                let metadata = path.metadata().map_err(|problem| failed(&path, problem))?;
+                if !metadata.is_file() {
+                    return Err(Failure::Usage(format!("{}: not a regular file", path.display())));
+                }
+                bytes += metadata.len();
+                files.push(path);
+            }
+        }
+    }
+    files.sort();
+    if bytes > MAX_BODY_BYTES as u64 { Err(too_large(dir)) } else { Ok(files) }
+}
+
+/// The keys of each kind except settings, and those of the section `policies`.
+fn known_keys() -> BTreeMap<&'static str, Keys> {
+    let keys = |schema: Value, further: &[&str], secrets: &[&str]| -> Keys {
+        let own = schema["properties"].as_object().into_iter().flat_map(Map::keys).map(String::as_str);
+        let all = own.filter(|key| *key != "claim_types").chain(further.iter().chain(secrets).copied());
+        all.map(|key| (key.to_owned(), secrets.contains(&key))).collect()
+    };
+    BTreeMap::from([
+        ("scope", keys(schema_of::<Scope>(), &[], &[])),
+        ("group", keys(schema_of::<Group>(), &[], &[])),
+        ("user", keys(schema_of::<Profile>(), &["groups", "disabled"], &["password", "password_hash"])),
+        ("app", keys(schema_of::<Client>(), &["for", "second_factor", "denied"], &["client_secret"])),
+        ("policies", keys(schema_of::<Policies>(), &[], &[])),
+    ])
+}
+
+/// The candidate that is most likely meant.
+pub(super) fn closest<'a>(typed: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let typed = typed.to_lowercase();
+    let score = |candidate: &str| match SYNONYMS.contains(&(typed.as_str(), candidate)) {
+        true => 1.0,
+        false => strsim::normalized_damerau_levenshtein(&typed, candidate),
+    };
+    let scored = candidates.map(|candidate| (score(candidate), candidate)).filter(|(score, _)| *score >= 0.6);
+    scored.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, candidate)| candidate)
+}
+
+fn unknown(what: &str, typed: &str, known: &[&str]) -> String {
+    let typed: String = typed.chars().take(64).collect();
+    match closest(&typed, known.iter().copied()) {
+        Some(meant) => format!("unknown {what} {typed:?}; did you mean {meant}?"),
+        None => format!("unknown {what} {typed:?}; use one of: {}", known.join(", ")),
+    }
+}
+
+impl Reader<'_> {
+    fn error(&mut self, at: &str, problem: &str) {
+        if self.errors.len() < MAX_PROBLEMS {
+            self.errors.push(printable(&format!("{at}: {problem}")));
+        }
+    }
+
+    fn read_file(&mut self, path: &Path) {
+        let text = match std::fs::read(path).map_err(|problem| problem.to_string()).and_then(|it| decode_text(&it)) {
+            Ok(text) => text,
+            Err(problem) => return self.error(&path.display().to_string(), &problem),
+        };
+        let line_starts = [0].into_iter().chain(text.match_indices('\n').map(|(offset, _)| offset + 1)).collect();
+        let source = Source { path, line_starts };
+        let document = match DeTable::parse(&text) {
+            Ok(document) => document.into_inner(),
+            // The error's own rendering would quote the line, which may contain a secret.
+            Err(error) => return self.error(&source.at(error.span().map_or(0, |span| span.start)), error.message()),
+        };
+        for (key, value) in &document {
+            let (at, key): (String, &str) = (source.at(key.span().start), key.get_ref());
+            match TABLES.iter().find(|(table, _)| *table == key) {
+                Some((_, kind)) => self.read_table(&source, kind, (key, ""), value),
+                None if key == "name" => self.read_name(at, value.get_ref()),
+                None => self
+                    .error(&at, &unknown("key", key, &[&["name"][..], &TABLES.map(|(table, _)| table)[..]].concat())),
+            }
+        }
+    }
+
+    fn read_name(&mut self, at: String, value: &DeValue<'_>) {
+        let name = value.as_str().unwrap_or_default();
+        match (Run::check_name(name), self.name.clone()) {
+            (Err(invalid), _) => self.error(&at, &invalid.to_string()),
+            (_, Some((other, there))) if other != name => {
+                self.error(&at, &format!("{there} names the configuration {other:?}: use one directory for each"));
+            }
+            _ => self.name = Some((name.to_owned(), at)),
+        }
+    }
+
+    /// Reads the objects in the table `path`, whose names begin with `prefix`.
+    fn read_table(
+        &mut self,
+        source: &Source<'_>,
+        kind: &'static str,
+        (path, prefix): (&str, &str),
+        value: &Spanned<DeValue<'_>>,
+    ) {
+        let expected = format!("define each entry in a table of its own, such as [{path}.NAME]");
+        let Some(table) = value.get_ref().as_table() else {
+            return self.error(&source.at(value.span().start), &expected);
+        };
+        for (name, value) in table {
+            let (offset, name) = (name.span().start, format!("{prefix}{}", name.get_ref()));
+            match value.get_ref().as_table() {
+                Some(_) if kind == "settings" && name == "upstream" => {
+                    self.read_table(source, kind, ("settings.upstream", "upstream."), value);
+                }
+                Some(fields) => self.read_object(source, (kind, name), offset, fields),
+                None => self.error(&source.at(offset), &expected),
+            }
+        }
+    }
+
+    fn read_object(&mut self, source: &Source<'_>, id: (&'static str, String), offset: usize, table: &DeTable<'_>) {
+        let (kind, name) = id.clone();
+        if let Some(first) = self.seen.get(&id) {
+            let first = self.configuration.locations[*first].of("");
+            return self
+                .error(&source.at(offset), &format!("{kind} {name} is already defined at {first}: remove one"));
+        }
+        let section = SectionName::parse(&name).filter(|_| kind == "settings").map(|section| -> Keys {
+            settings::fields(&section).iter().map(|field| (field.key.to_owned(), field.is_secret)).collect()
+        });
+        let common = if kind == "settings" && name == "policies" { "policies" } else { kind };
+        let Some(keys) = section.as_ref().or(self.keys.get(common)) else {
+            let sections = ["mail", "directory", "pages", "policies", "upstream.NAME"];
+            return self.error(&source.at(offset), &unknown("section", &name, &sections));
+        };
+        let file = source.path.display().to_string();
+        let mut location = Location { file, line: source.line(offset), fields: BTreeMap::new() };
+        let (mut fields, mut secrets, mut errors) = (Map::new(), BTreeMap::new(), Vec::new());
+        for (key, value) in table {
+            let (line, key) = (source.line(key.span().start), key.get_ref().to_string());
+            location.fields.insert(key.clone(), line);
+            let mut fail = |problem: String| errors.push((location.of(&key), format!("{kind} {name}: {problem}")));
+            match (keys.get(&key), to_json(value.get_ref())) {
+                (None, _) if self.errors.len() >= MAX_PROBLEMS => {}
+                (None, _) => fail(unknown("key", &key, &keys.keys().map(String::as_str).collect::<Vec<_>>())),
+                (_, None) => fail(format!("{key}: the number is out of range")),
+                (Some(false), Some(value)) => _ = fields.insert(key.clone(), value),
+                (Some(true), Some(reference)) => match self.secrets.resolve(&reference, source.path) {
+                    Ok(secret) => _ = secrets.insert(key.clone(), secret),
+                    Err(problem) => fail(format!("{key}: {problem}")),
+                },
+            }
+        }
+        errors.iter().for_each(|(at, problem)| self.error(at, problem));
+        self.seen.insert(id, self.configuration.objects.len());
+        self.configuration.locations.push(location);
+        let object =
+            ConfigurationObject { kind: kind.into(), name, fields: Some(fields), secrets, current_name: None };
+        self.configuration.objects.push(object);
+    }
+}
+
+/// `None` if a number cannot be represented. A date becomes a string.
+fn to_json(value: &DeValue<'_>) -> Option<Value> {
+    Some(match value {
+        DeValue::String(text) => Value::String(text.to_string()),
+        DeValue::Integer(number) => match i64::from_str_radix(number.as_str(), number.radix()) {
+            Ok(number) => json!(number),
+            Err(_) => json!(u64::from_str_radix(number.as_str(), number.radix()).ok()?),
+        },
+        DeValue::Float(number) => Value::Number(serde_json::Number::from_f64(number.as_str().parse().ok()?)?),
+        DeValue::Boolean(flag) => json!(flag),
+        DeValue::Datetime(date) => json!(date.to_string()),
+        DeValue::Array(items) => Value::Array(items.iter().map(|it| to_json(it.get_ref())).collect::<Option<_>>()?),
+        DeValue::Table(table) => {
+            let entries =
+                table.iter().map(|(key, value)| Some((key.get_ref().to_string(), to_json(value.get_ref())?)));
+            Value::Object(entries.collect::<Option<_>>()?)
+        }
+    })
+}

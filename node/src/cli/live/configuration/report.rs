@@ -1,0 +1,105 @@
+//! Renders a plan and its problems as text.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use symbolon_api::configuration::{ConfigurationPlan, PlanProblem, PlannedStep, StepNote};
+use symbolon_core::admin::SaveSettings;
+
+use super::export::literal;
+use super::files::{Configuration, closest};
+use crate::cli::live::show::printable;
+
+/// The most characters shown of a logo, which is in base64.
+const MAX_LOGO_CHARS: usize = 40;
+
+/// Whether the step changes its object, or who owns it.
+pub(super) fn is_change(step: &PlannedStep) -> bool {
+    !matches!(step.action.as_str(), "none" | "record")
+}
+
+pub(super) fn is_shown(step: &PlannedStep) -> bool {
+    is_change(step) || !step.notes.is_empty()
+}
+
+pub(super) fn plan(name: &str, plan: &ConfigurationPlan) -> String {
+    let (mut lines, mut counts) = (Vec::new(), BTreeMap::<&str, usize>::new());
+    for step in plan.steps.iter().filter(|step| is_shown(step)) {
+        let action = if is_change(step) { step.action.as_str() } else { "keep" };
+        *counts.entry(action).or_default() += 1;
+        lines.push(format!("{action} {} {}", step.kind, step.name));
+        lines.extend(step.changes.iter().map(|(field, values)| format!("    {field}: {}", change(field, values))));
+        lines.extend(step.notes.iter().map(|one| format!("    note: {}", note(one))));
+    }
+    counts.remove("keep");
+    let counts: Vec<String> = counts.iter().map(|(action, count)| format!("{count} to {action}")).collect();
+    let summary = if counts.is_empty() { "no changes".to_owned() } else { counts.join(", ") };
+    lines.push(format!("Configuration {name}: {summary}."));
+    lines.iter().map(|line| printable(line)).collect::<Vec<_>>().join("\n")
+}
+
+fn change(field: &str, values: &[Value]) -> String {
+    let show = |value: &Value| match field {
+        "logo" => literal(value).chars().take(MAX_LOGO_CHARS).chain(['…']).collect(),
+        _ => literal(value),
+    };
+    match values {
+        [Value::Null, Value::Null] => "(secret)".to_owned(),
+        [Value::Null, to] => show(to),
+        [from, Value::Null] => format!("{} -> (not set)", show(from)),
+        values => values.iter().map(show).collect::<Vec<_>>().join(" -> "),
+    }
+}
+
+fn note(StepNote { code, subject }: &StepNote) -> String {
+    let change = match code.as_str() {
+        "disabled" => "disabled it".to_owned(),
+        "deleted" => "deleted it, or disabled it before it was deleted".to_owned(),
+        "membership_removed" => format!("removed the user from {subject}, or deleted that group"),
+        "membership_added" => format!("added the user to {subject}"),
+        "access_removed" => format!("removed access for {subject}"),
+        "second_factor_required" => "required a second factor".to_owned(),
+        "denied" => format!("denied {subject} access"),
+        "secret_rotated" => format!("set a different {subject}"),
+        "not_deleted" => return "no longer in the files; --delete deletes it".to_owned(),
+        "has_members" => return "still has members; --delete --overwrite deletes it anyway".to_owned(),
+        "secret_generated" => {
+            return "gets a random secret that is not shown; set client_secret to choose one".to_owned();
+        }
+        "overridden" => return "this node's configuration file overrides the section".to_owned(),
+        _ => return format!("{code} {subject}"),
+    };
+    format!("an administrator {change}; --overwrite reverses that")
+}
+
+/// Why the run stops unless the caller allows it.
+pub(super) fn mass_removal(plan: &ConfigurationPlan) -> Option<String> {
+    let counts = plan.mass_removals.iter().map(|it| format!("{} of {} {} entries", it.removed, it.owned, it.kind));
+    let counts = counts.reduce(|first, second| format!("{first} and {second}"))?;
+    Some(format!("the plan disables or deletes {counts}: check the directory, or pass --allow-mass-removal"))
+}
+
+/// A problem with its file and line.
+pub(super) fn problem(configuration: &Configuration, problem: &PlanProblem) -> String {
+    let PlanProblem { index, kind, name, message, missing } = problem;
+    let mut field = message.split([':', '.', '[', ' ']).next().unwrap_or_default();
+    let mut advice = if field == SaveSettings::UNCONFIRMED { ", by passing --same-users" } else { "" }.to_owned();
+    if let Some(missing) = missing {
+        // The message begins with the kind of the missing object.
+        let defined = configuration.objects.iter().filter(|it| it.kind == field).map(|it| it.name.as_str());
+        advice = match closest(missing, defined) {
+            Some(meant) => format!("; did you mean {meant}?"),
+            None => format!("; define it in [{field}s], or remove the reference"),
+        };
+        field = match (kind.as_str(), field) {
+            ("user", _) => "groups",
+            (_, "group") => "for",
+            (_, "user") => "denied",
+            _ => field,
+        };
+    }
+    printable(&match index.and_then(|index| configuration.locations.get(index)) {
+        Some(location) => format!("{}: {kind} {name}: {message}{advice}", location.of(field)),
+        None => format!("{kind} {name}, which the files no longer name: {message}"),
+    })
+}

@@ -1,0 +1,157 @@
+//! `symbolon apply` and `symbolon export`, as a pipeline runs them with an API token.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+
+use crate::common::at;
+use crate::common::solo::Solo;
+
+const SECRET: &str = "0123456789abcdef0123456789abcdef";
+const USERS: &str = r#"name = "main"
+
+[groups.staff]
+claims = { quota = 5 }
+
+[users.ada]
+name = "Ada \"=1+1\" \\ Ünal"
+birthdate = 1815-12-10
+address = { formatted = "1 Main Street\nLondon" }
+groups = ["staff"]
+password = { env = "APP_SECRET" }
+
+[settings.mail]
+server = "smtps://mail.example.org"
+from = "login@example.org"
+user = "login"
+password = { env = "APP_SECRET" }
+"#;
+const WIKI: &str = r#"[apps.wiki]
+redirect_uris = ["https://wiki.example.org/callback"]
+client_secret = { env = "APP_SECRET" }
+for = ["staff"]
+"#;
+const OTHER_APPS: &str = r#"[apps.nas]
+ldap = true
+for = "everyone"
+denied = ["ada"]
+
+[apps.files]
+protect = true
+origins = ["https://files.example.org"]
+for = ["staff"]
+second_factor = "required"
+"#;
+
+struct Pipeline {
+    solo: Solo,
+    url: String,
+    dir: tempfile::TempDir,
+}
+
+impl Pipeline {
+    fn token(&self, options: &[&str]) -> String {
+        let created = self.solo.runs(&[&["token", "create", "--owner", "alice"], options].concat(), "");
+        assert!(created.status.success(), "{created:?}");
+        String::from_utf8(created.stdout).expect("text")
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        let path = self.dir.path().join(path);
+        std::fs::create_dir_all(path.parent().expect("a directory")).expect("it is writable");
+        std::fs::write(path, text).expect("it is writable");
+    }
+
+    /// Runs a command that must exit with this code and print no secret. Returns both of its outputs.
+    #[track_caller]
+    fn run(&self, token: &str, arguments: &str, code: i32) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_symbolon"));
+        command.env_clear().env("SYMBOLON_CA", at(self.solo.dir.path(), "node/tls/ca.pem"));
+        command.env("SYMBOLON_TOKEN", token).env("APP_SECRET", SECRET);
+        command.current_dir(self.dir.path()).stdin(Stdio::null()).args(["--url", &self.url]);
+        let output = command.args(arguments.split(' ')).output().expect("the binary runs");
+        let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{arguments}: {printed}");
+        assert!(!printed.contains(SECRET) && !printed.contains(token.trim()), "{arguments}: {printed}");
+        printed.into_owned()
+    }
+
+    fn check_invalid_files(&self, token: &str) {
+        self.write("outside", SECRET);
+        for (text, line, hint) in [
+            ("[users.eve]\nemial = 'x'", 2, "email"),
+            ("[user.eve]", 1, "users"),
+            ("[users.eve]\n\ngroups = ['staf']\n[groups.staff]", 3, "staff"),
+            ("[apps.shop]\nclient_name = 'Shop'", 1, "everyone"),
+            ("[users.eve]\n[users.eve]", 2, ""),
+            ("[groups.twice]", 1, "a.toml:2"),
+            (&format!("[users.eve]\npassword = '{SECRET}'"), 2, "env"),
+            (&format!("[users.eve]\npassword = {SECRET}"), 2, ""),
+            ("[users.eve]\npassword = { env = 'SYMBOLON_TOKEN' }", 2, ""),
+            ("[users.eve]\npassword = { env = 'APP_SECRET' }", 2, "--allow-env"),
+            ("[users.eve]\npassword = { file = '../outside' }", 2, "--allow-file"),
+        ] {
+            self.write("bad/a.toml", "name = 'bad'\n[groups.twice]");
+            self.write("bad/b.toml", text);
+            let printed = self.run(token, "apply bad --yes --allow-env SYM* --allow-file bad", 2);
+            assert!(printed.contains(&format!("b.toml:{line}:")) && printed.contains(hint), "{text}: {printed}");
+        }
+        self.write("empty/README.md", "");
+        self.run(token, "apply empty --name main --yes", 2);
+    }
+}
+
+fn exported(dir: &Path) -> String {
+    let read = |name| std::fs::read_to_string(dir.join(format!("{name}.toml"))).expect("an exported file");
+    ["configuration", "scopes", "groups", "settings", "users", "apps"].map(read).concat()
+}
+
+#[test]
+fn pipeline_plans_applies_exports_and_reverts() {
+    let solo = Solo::start("");
+    let settings = symbolon_server::config::read(solo.config().as_ref(), Vec::new()).expect("a valid configuration");
+    let url = format!("https://{}", settings.listen);
+    let pipeline = Pipeline { solo, url, dir: tempfile::tempdir().expect("a directory") };
+    let writer = pipeline.token(&["deploy", "--role", "admin", "--grant", "settings,administrators"]);
+    let limited = pipeline.token(&["limited", "--role", "admin"]);
+    let reader = pipeline.token(&["review", "--role", "read-only"]);
+    pipeline.check_invalid_files(&writer);
+
+    pipeline.write("git/users.toml", &format!("\u{feff}{}", USERS.replace('\n', "\r\n")));
+    pipeline.write("git/apps/wiki.toml", WIKI);
+    pipeline.write("git/apps/other.toml", OTHER_APPS);
+    let apply =
+        |token: &str, flags: &str, code| pipeline.run(token, &format!("apply git --allow-env APP_* {flags}"), code);
+    pipeline.run(&reader, "apply git --plan --no-secrets", 4);
+    apply(&reader, "--yes", 1);
+    apply(&limited, "--yes", 2);
+    apply(&writer, "--name main", 2);
+    let result: Value = serde_json::from_str(&apply(&writer, "--yes --json", 0)).expect("JSON");
+    assert_eq!((&result["applied"], result["steps"].as_array().map(Vec::len)), (&json!(true), Some(6)));
+    let audit = || pipeline.solo.tells(&["audit"], "").to_string().matches("apply_configuration").count();
+    let entries = audit();
+    apply(&writer, "--yes", 0);
+    apply(&reader, "--plan", 0);
+    assert!(entries > 0 && audit() == entries, "a second run writes nothing");
+
+    pipeline.run(&reader, "export first --name copy", 0);
+    pipeline.run(&reader, "export first", 2);
+    pipeline.run(&reader, "apply first --plan", 0);
+    let first = exported(&pipeline.dir.path().join("first"));
+    assert!(!first.contains(SECRET) && first.contains(r#"name = "Ada \"=1+1\" \\ Ünal""#), "{first}");
+
+    for flags in ["--yes", "--yes --delete"] {
+        pipeline.write("git/apps/wiki.toml", "");
+        apply(&writer, flags, 0);
+        pipeline.write("git/apps/wiki.toml", WIKI);
+        apply(&writer, "--plan", 4);
+        apply(&writer, "--yes", 0);
+    }
+    pipeline.write("git/apps/other.toml", "");
+    apply(&writer, "--yes", 1);
+    pipeline.run(&reader, "export second --name copy", 0);
+    assert_eq!(exported(&pipeline.dir.path().join("second")), first);
+    apply(&writer, "--yes --allow-mass-removal", 0);
+    assert_eq!(pipeline.solo.runs(&["why", "alice", "nas"], "").status.code(), Some(4));
+}
