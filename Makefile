@@ -27,7 +27,7 @@ MUTANTS = --features symbolon-core/mutants,symbolon-sim/mutants
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 
 # The suites of `make e2e`. Each is a script in node/e2e.
-SUITES = acme alerts apps browser clients debugger forward-auth helm kerberos ldap ldap-server lifecycle mcp openapi packages porcupine proxies saml upgrade
+SUITES = acme alerts apps browser clients debugger forward-auth helm kerberos keycloak ldap ldap-server lifecycle mcp migrate openapi packages porcupine proxies saml upgrade
 
 SIM = $(CARGO) run --locked --quiet --release --bin symbolon-sim --
 flag = $(if $(2),--$(1) $(2))
@@ -67,7 +67,10 @@ e2e: tools ## run an end-to-end suite of node/e2e: make e2e SUITE=browser [ARGS=
 	node/e2e/$(strip $(SUITE)) $(ARGS)
 
 .PHONY: check
-check: lint ## run the lints, and the tests of the features `kerberos` and `mutants`
+check: lint features ## run `make lint` and `make features`
+
+.PHONY: features
+features: tools ## run the tests of the features `kerberos` and `mutants`
 	CARGO='$(CARGO)' .ci/kerberos $(MUTANTS) --test mutants --test example
 	$(CARGO) test --locked --workspace $(MUTANTS) --test core mutant
 

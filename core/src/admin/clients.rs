@@ -20,8 +20,8 @@ use crate::oauth::grants::{self, Grant};
 use crate::oauth::pairwise;
 use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, Member, SharedSecrets, Sub,
-    Subject, View, status,
+    AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, ImportedSecret, Member,
+    SharedSecrets, Sub, Subject, View, check_wildcard_uri, status,
 };
 use crate::uri::with_small_host;
 
@@ -184,7 +184,7 @@ impl Decision for CreateGiven {
     }
 }
 
-fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> {
+pub(super) fn create(on: &Context<'_>, client: &Client, given: &Given) -> Decided<Created> {
     let client = Client {
         created: on.now.wall,
         creation: given.id.as_ref().map(|_| *on.crypto.bytes::<16>()),
@@ -339,6 +339,7 @@ impl Decision for DeleteClient {
             Change::remove::<ClientSecret>(&self.id),
             Change::remove::<SharedSecrets>(&self.id),
         ];
+        changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, &self.id));
         changes.extend(super::logos::removal(on.state, &self.id));
         changes.extend(apps::removal(on, &self.id, client));
         if !mutants::on(Mutant::DenyLoses) {
@@ -383,6 +384,11 @@ pub(super) fn replace_secret(
     let secrets = ClientSecret { current, former, registration, creation: client.creation };
     let mut changes = vec![Change::put(id, &secrets)?];
     changes.extend(shared(on, id, client, secret)?);
+    // An imported secret is kept only while it is the former one.
+    let imported = on.state.imported_secret(id).map(|imported| imported.reference);
+    if imported != known.map(|known| known.current) {
+        changes.extend(Change::remove_if_present::<ImportedSecret>(on.state, id));
+    }
     if client.has_given_secret != has_given_secret {
         changes.extend(Change::edit(on.state, id, &Client { has_given_secret, ..client.clone() })?);
     }
@@ -391,6 +397,7 @@ pub(super) fn replace_secret(
 
 /// Checks the rules that concern several fields of a profile. URLs that are `known` already are not checked again: they met the rules of their time.
 pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
+    client.check_keycloak_fields()?;
     check_addresses(client, known)?;
     if client.access_token_claims == Some(true) && client.is_self_registered == Some(true) {
         return Err(Refusal::invalid("access_token_claims", "this setting is not available to self-registered apps"));
@@ -439,14 +446,20 @@ pub(super) fn check(client: &Client, known: &Client) -> Result<(), Refusal> {
 }
 
 fn check_addresses(client: &Client, known: &Client) -> Result<(), Invalid> {
-    let is_vouched_for = client.is_self_registered != Some(true);
+    let (is_vouched_for, had_wildcards) = (client.is_self_registered != Some(true), known.allows_wildcards());
     let ways = [
         ("redirect_uris", &client.redirect_uris, &known.redirect_uris),
         ("post_logout_redirect_uris", &client.post_logout_redirect_uris, &known.post_logout_redirect_uris),
     ];
     for (field, uris, known) in ways {
-        let mut new = uris.iter().filter(|uri| !known.contains(uri));
-        new.try_for_each(|uri| check_redirect_uri(field, uri, is_vouched_for))?;
+        for uri in uris {
+            match uri.contains('*') {
+                true if client.allows_wildcards() => check_wildcard_uri(field, uri)?,
+                true if had_wildcards => check_redirect_uri(field, uri, is_vouched_for)?,
+                _ if known.contains(uri) => {}
+                _ => check_redirect_uri(field, uri, is_vouched_for)?,
+            }
+        }
     }
     for ((field, address), (_, known)) in client.addresses().into_iter().zip(known.addresses()) {
         let Some(address) = address.as_deref().filter(|_| address != known) else { continue };

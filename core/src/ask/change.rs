@@ -117,6 +117,11 @@ impl Change {
         Change::Remove(CellId::of::<T>(id))
     }
 
+    /// Removes a member of a collection, if this node stores it and this build reads it.
+    pub(crate) fn remove_if_present<T: Member>(state: &View, id: &str) -> Option<Change> {
+        state.value(T::COLLECTION, id).filter(|_| state.knows(T::COLLECTION)).map(|_| Change::remove::<T>(id))
+    }
+
     /// Removes the ownership records for a name, so that no configuration owns a new object with that name.
     pub fn disown(state: &View, kind: ObjectKind, key: &str) -> Vec<Change> {
         state.ownership_ids(kind, key).into_iter().map(Change::remove::<Ownership>).collect()

@@ -6,8 +6,8 @@ use symbolon_core::mutants::Mutant::*;
 use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use super::{
-    api_tokens, app_passwords, configuration, forward_auth, invitations, kerberos, ldap, mcp, names, policies, saml,
-    settings,
+    api_tokens, app_passwords, configuration, forward_auth, imported_hashes, imported_identities, invitations,
+    kerberos, keycloak, ldap, mcp, names, policies, saml, settings,
 };
 use crate::worlds::quick::Planted::{self, Core};
 
@@ -21,9 +21,12 @@ const PARTS: &[&[CatalogueEntry]] = &[
     app_passwords::BUGS,
     mcp::BUGS,
     names::BUGS,
+    imported_hashes::BUGS,
     kerberos::BUGS,
+    keycloak::BUGS,
     ldap::BUGS,
     invitations::BUGS,
+    imported_identities::BUGS,
     saml::BUGS,
 ];
 

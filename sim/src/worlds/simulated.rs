@@ -12,8 +12,8 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
 use symbolon_core::state::{
     Alias, AliasOwner, ApiToken, AppPassword, AppliedMark, Capability, ClusterPolicies, Enrolments, EntryKind,
-    FactorResets, FilePolicyStart, InvitationUse, Member, Ownership, RESTRICTIONS, SiteLogo, Statement,
-    StatementKind, StoredSection, UserInvitation,
+    FactorResets, FilePolicyStart, FormerSubjects, InvitationUse, Member, Ownership, PasskeyHandle, RESTRICTIONS,
+    SiteLogo, Statement, StatementKind, StoredSection, SubjectOwner, TotpKey, UserInvitation,
 };
 use symbolon_core::state::{AppCertificates, SamlCertificate};
 use symbolon_core::testkit::{self, Disk};
@@ -67,6 +67,9 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
         without.collections.insert(FactorResets::COLLECTION.0);
+        without.collections.insert(symbolon_core::state::ImportedPassword::COLLECTION.0);
+        without.collections.insert(symbolon_core::state::ImportedSecret::COLLECTION.0);
+        without.collections.insert(symbolon_core::state::ImportMarker::COLLECTION.0);
         without.collections.insert(symbolon_core::state::AppOrigin::COLLECTION.0);
         without.collections.extend([StoredSection::COLLECTION.0, SiteLogo::COLLECTION.0]);
         without.collections.extend([Ownership::COLLECTION.0, AppliedMark::COLLECTION.0]);
@@ -77,6 +80,9 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
         without.collections.extend([Alias::COLLECTION.0, AliasOwner::COLLECTION.0]);
         without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
         without.collections.insert(symbolon_core::state::McpServerMark::COLLECTION.0);
+        let imported =
+            [FormerSubjects::COLLECTION, SubjectOwner::COLLECTION, TotpKey::COLLECTION, PasskeyHandle::COLLECTION];
+        without.collections.extend(imported.map(|collection| collection.0));
         let saml = [SamlCertificate::COLLECTION, AppCertificates::COLLECTION];
         without.collections.extend(saml.map(|collection| collection.0));
         without.collections.insert(symbolon_core::state::status::SAML_CERTIFICATES.0);
@@ -132,6 +138,10 @@ pub fn work(work: Work) -> Worked {
         Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
         Work::Fetch { address, .. } => {
             Worked::Fetched { text: errands::client_document(&address), address, is_fresh: true }
+        }
+        // Imported hashes are real, because the node refuses any other.
+        Work::VerifyPassword { password, hash } if hash.starts_with("{SSHA") => {
+            Worked::Verified { matches: symbolon_server::crypto::password::verify(&password, &hash), hash }
         }
         other => testkit::work(other),
     }

@@ -37,7 +37,7 @@ use self::admin::{bearer, input, operator, trail};
 use self::login::{forgot, guesses, link, people, second_step, session, upstream};
 use self::middleware::routing::Routes;
 use self::middleware::{cors, error, front, limit, origin};
-use self::oauth::{device, password_login, public, register, signing_queue};
+use self::oauth::{device, keycloak, password_login, public, register, signing_queue};
 use self::ops::{authority, setup};
 use self::pages::{branding, mails};
 use self::peer::{gossip, join, kerberos, pod, query, secret, uploads};
@@ -56,6 +56,7 @@ use crate::settings::LiveSettings;
 use crate::setup::branding::Branding;
 use crate::telemetry::{Meters, Route};
 
+pub use admin::import_batches::split_import;
 pub use error::ApiError;
 pub use operator::JUST_BEGUN;
 pub use setup::SetupResponder;
@@ -80,6 +81,7 @@ struct App {
     registrations: limit::Limiter<IpAddr>,
     joining: limit::Limiter<IpAddr>,
     guesses: Arc<guesses::Guesses>,
+    secret_checks: oauth::imported_secrets::SecretChecks,
     rechecks: login::recheck::Rechecks,
     mailer: Mailer,
     reminders: forgot::Reminders,
@@ -190,6 +192,7 @@ impl Responder {
             registrations: limit::Limiter::new(register::BURST, key),
             joining: limit::Limiter::new(join::BURST, key),
             guesses: Arc::new(guesses::Guesses::new(key)),
+            secret_checks: oauth::imported_secrets::SecretChecks::new(key),
             callers,
             devices: device::Devices::new(key),
             checks: apps::forward_auth::Checks::new(key),
@@ -227,8 +230,10 @@ impl server::Respond for Responder {
     fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Pending<Response<Body>> {
         Box::pin(async move {
             front::lead(&self.app, &mut request);
+            let is_open_realm = keycloak::rewrite(&self.app, &mut request);
+            let realm_cors = is_open_realm.then(|| cors::Credentialed::of(&request));
             let route = Route::of(request.uri().path());
-            let is_open = cors::is_open(request.uri().path());
+            let is_open = is_open_realm || cors::is_open(request.uri().path());
             let began = self.app.clock.micros();
             let is_check = self.serves_checks && apps::forward_auth::is_check(request.uri().path());
             let reader = (!is_check && error::is_for_people(request.headers()))
@@ -252,6 +257,9 @@ impl server::Respond for Responder {
             if is_open {
                 cors::allow(response.headers_mut());
             }
+            if let Some(realm_cors) = realm_cors {
+                realm_cors.allow(response.headers_mut());
+            }
             response.headers_mut().insert(DATE, date(self.app.now()));
             let micros = self.app.clock.micros().saturating_sub(began);
             self.app.meters.request(route, response.status().as_u16(), micros);
@@ -269,6 +277,7 @@ pub fn route_list() -> Vec<(hyper::Method, String)> {
 fn routes(app: Option<&Arc<App>>) -> Routes {
     Routes::new()
         .merge(public::routes(app))
+        .merge(keycloak::routes())
         .merge(register::routes())
         .merge(session::routes())
         .merge(people::routes())

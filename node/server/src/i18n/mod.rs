@@ -149,7 +149,7 @@ texts! {
     second_step: SecondStep {
         title, by_app, by_app_lead(user), by_app_help, by_passkey, by_passkey_lead(user), by_recovery,
         by_recovery_lead(user), recovery_code, recovery_code_help, trust, use_app, use_recovery_code, back,
-        wrong_code, wrong_recovery_code, only_codes
+        wrong_code, wrong_recovery_code, only_codes, longer_code(count), other_period_help(seconds)
     }
     consent: Consent {
         title(app), headline(app), account(user), is_new, promise(link), allow, refuse, back_to(place), thanks,
@@ -276,6 +276,13 @@ texts! {
         expiry(date), open, used_up, expired, revoked, invalidated, excess(name, count), created, copy_now, id,
         revoke(name), revoke_title(name), revoke_lead, revoke_final, revoke_button, was_revoked
     }
+    import: Import {
+        button, title, lead, file, limits(size, users, passwords), format(link), show_preview, no_file,
+        too_large(size, users, passwords), expired, preview, preview_lead, has_errors, options,
+        in_row(row, message), about(names, message), new_users, new_groups, skipped, imported_before(count),
+        columns, column, imported_as, first_users, has_password, notes, join(groups), join_help, confirm,
+        other_file, nothing_new, complete, send_links, send_links_lead, links_are_mailed, no_mail(link)
+    }
     handed_out: HandedOut {
         title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another,
         by_mail_alone
@@ -283,7 +290,7 @@ texts! {
     person: Person {
         active, disabled, never_in, edit, new_link, new_password, sessions, no_sessions, apps, no_apps, app, since, end_sessions, groups,
         no_groups, leave(group), join, add, about(name),
-        user_name, email, unconfirmed, phone, signs_in_with, password_changed, changed, sub, cannot_get_in, see_why, lost, lost_lead,
+        user_name, email, unconfirmed, phone, signs_in_with, password_changed, imported_hash, changed, sub, cannot_get_in, see_why, lost, lost_lead,
         reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
         confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
     }
@@ -350,13 +357,16 @@ texts! {
         withdraw_key(node), withdraw_lead(node), withdraw_why, withdraw_it, cancel, key_replaced, key_withdrawn
     }
     settings_tabs: SettingsTabs {
-        title, site, mail, providers, directory, policies, tokens
+        title, site, mail, providers, directory, policies, keycloak, tokens
     }
     settings: SettingsTexts {
         test, advanced, remove, remove_final, not_saved, sign_in_again(link), test_passed, test_failed, results,
         result, passed, failed, unreachable, unsupported, secret_set, secret_unset, entered, secret_expired,
         same_users, same_users_help, same_users_required, read_only(node), presets, set_up(product), example(value),
         step, step_lead, step_do, no_mail(link)
+    }
+    settings_keycloak: SettingsKeycloak {
+        lead, realms, realms_help, base_url, base_url_help
     }
     settings_site: SettingsSite {
         lead, name, name_help, logo, logo_help, accent, accent_help, help, help_help
@@ -406,9 +416,10 @@ texts! {
     }
     actions: Actions {
         signed_in(person), signed_out(person), session_extended(person), session_ended(person), sessions_ended(person),
-        left_directory(person), directory_synced(person),
+        left_directory(person), directory_synced(person), imported(source, users, groups, apps),
         invitation_created(name), invitation_revoked(name), invitation_used(name),
         everything_ended, link_made(person), link_used(person), passkey_by_link(person),
+        password_upgraded(person), secret_upgraded(app),
         password_changed(person), password_forgotten(person), authenticator_added(person), codes_made(person),
         second_step_ended(person), passkey_added(person), passkey_removed(person), account_added(person),
         account_removed(person), person_added(person), person_changed(person), disabled(person),
@@ -428,7 +439,7 @@ texts! {
     }
     refusals: Refusals {
         signed_in(person), signed_in_by(person, provider), signed_out(person), session_ended(person), everything_ended, link_made(person),
-        invitation_created, invitation_revoked(name), invitation_used(name),
+        invitation_created, invitation_revoked(name), invitation_used(name), imported(source),
         link_used(person), password_changed(person), password_forgotten(person), authenticator_added(person),
         codes_made(person), second_step_ended(person), passkey_added(person), passkey_removed(person),
         account_added(person), account_removed(person), person_added(person), person_changed(person),

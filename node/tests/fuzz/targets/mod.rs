@@ -6,16 +6,19 @@
 
 mod forward_auth;
 mod kerberos;
+mod keycloak_export;
 mod keys;
 mod ldap;
 mod mcp;
 mod members;
+mod migration;
 mod peers;
 mod provider;
 mod requests;
 mod saml;
 mod settings;
 mod signed;
+mod tables;
 mod upstream;
 
 /// The number of collections with typed values.
@@ -56,8 +59,11 @@ pub const TARGETS: &[Target] = &[
     Target { name: "origin", check: forward_auth::origin, seeds: forward_auth::origins },
     Target { name: "negotiate", check: kerberos::token, seeds: kerberos::tokens },
     Target { name: "keytab", check: kerberos::keytab, seeds: kerberos::keytabs },
+    Target { name: "keycloak_export", check: keycloak_export::realm, seeds: keycloak_export::realms },
     Target { name: "ldap_request", check: ldap::request, seeds: ldap::requests },
     Target { name: "ldap_dn", check: ldap::dn, seeds: ldap::dns },
+    Target { name: "authelia", check: migration::authelia, seeds: migration::authelia_files },
+    Target { name: "pocket_id", check: migration::pocket_id, seeds: migration::pocket_id_exports },
     Target { name: "upstream", check: upstream::answers, seeds: upstream::examples },
     Target { name: "saml_request", check: saml::request, seeds: saml::requests },
     Target { name: "saml_metadata", check: saml::metadata, seeds: saml::metadata_documents },
@@ -68,6 +74,9 @@ pub const TARGETS: &[Target] = &[
     Target { name: "outside_token", check: signed::outside_token, seeds: signed::outside_tokens },
     Target { name: "key_set", check: signed::key_set, seeds: signed::key_sets },
     Target { name: "keys", check: keys::keys, seeds: keys::examples },
+    Target { name: "csv", check: tables::csv, seeds: tables::csv_files },
+    Target { name: "ldif", check: tables::ldif, seeds: tables::ldif_files },
+    Target { name: "htpasswd", check: tables::htpasswd, seeds: tables::htpasswd_files },
     Target { name: "configuration", check: settings::configuration, seeds: settings::configurations },
     Target { name: "users", check: settings::users, seeds: settings::users_files },
 ];

@@ -35,6 +35,8 @@ pub(super) enum Access {
 /// access depends on the request.
 type Row = (&'static str, &'static str, Access, &'static str);
 
+const EMPTY_IMPORT: &str = r#"{"options":{"source":"csv"},"records":{}}"#;
+
 const PUBLIC: &[Row] = &[
     ("POST OPTIONS", "/token", Public, ""),
     ("POST OPTIONS", "/revoke", Public, ""),
@@ -52,6 +54,13 @@ const PUBLIC: &[Row] = &[
     ("POST OPTIONS", "/register", Public, ""),
     ("GET PUT DELETE OPTIONS", "/register/{app}", Public, ""),
     ("GET POST", "/authorize", Public, ""),
+    ("GET OPTIONS", "/realms/{unknown}", Public, ""),
+    ("GET OPTIONS", "/realms/{unknown}/.well-known/openid-configuration", Public, ""),
+    ("GET", "/realms/{unknown}/account", Public, ""),
+    ("GET POST", "/realms/{unknown}/protocol/openid-connect/auth", Public, ""),
+    ("GET POST OPTIONS", "/realms/{unknown}/protocol/openid-connect/logout", Public, ""),
+    ("GET", "/realms/{unknown}/protocol/openid-connect/3p-cookies/step1.html", Public, ""),
+    ("GET", "/realms/{unknown}/protocol/openid-connect/login-status-iframe.html", Public, ""),
     ("GET", "/saml/{app}/metadata", Public, ""),
     ("GET", "/saml/{app}/certificate", Public, ""),
     ("GET POST", "/saml/{app}/sso", Public, ""),
@@ -166,6 +175,7 @@ const CONSOLE: &[Row] = &[
     ("GET POST", "/ui/settings/directory", FreshAdmin, "urls=ldaps://ldap.example&people=dc%3Dexample"),
     ("GET POST", "/ui/settings/directory/remove", FreshAdmin, ""),
     ("GET POST", "/ui/settings/policies", FreshAdmin, "two_factor=everyone"),
+    ("GET POST", "/ui/settings/keycloak", FreshAdmin, "realms=intruders"),
     ("GET", "/ui/settings/providers", Admin, ""),
     (
         "GET POST",
@@ -213,6 +223,8 @@ const CONSOLE: &[Row] = &[
     ("GET POST", "/ui/people/{user}/{=factors}", FreshAdmin, ""),
     ("GET POST", "/ui/people/{user}/{=administrator}", FreshAdmin, ""),
     ("GET POST", "/ui/people/{user}/{=dismiss}", Admin, ""),
+    ("GET POST", "/ui/import", FreshAdmin, "upload=unknown"),
+    ("GET", "/ui/import/example.csv", Admin, ""),
     ("GET", "/ui/invitations", Admin, ""),
     ("GET POST", "/ui/invitations/new", FreshAdmin, "uses=1&days=1"),
     ("GET POST", "/ui/invitations/{unknown}/revoke", Admin, ""),
@@ -265,6 +277,8 @@ const ADMIN_API: &[Row] = &[
     ("DELETE", "/api/admin/users/{user}/app-passwords/{unknown}", FreshHelpDesk, ""),
     ("DELETE", "/api/admin/sessions", FreshAdmin, ""),
     ("DELETE", "/api/admin/sessions/{sid}", FreshAdmin, ""),
+    ("POST", "/api/admin/import", FreshAdmin, EMPTY_IMPORT),
+    ("POST", "/api/admin/import/plan", FreshAdmin, EMPTY_IMPORT),
     ("GET", "/api/admin/invitations", Admin, ""),
     ("POST", "/api/admin/invitations", FreshAdmin, "{}"),
     ("GET", "/api/admin/invitations/{unknown}", Admin, ""),

@@ -15,7 +15,7 @@ use symbolon_core::link::Place;
 use symbolon_core::login::operator::{self, OperatorProof, SCHEME, WINDOW_MS};
 use symbolon_core::time::Wall;
 
-use super::settings;
+use super::{import, import_batches, settings};
 use crate::cluster::peer_http::SECRET_HEADER;
 use crate::http::middleware::read::{self, MAX_JSON_BYTES};
 use crate::http::peer::secret;
@@ -84,6 +84,7 @@ async fn judge(app: &App, header: &str, request: Request) -> Result<Request, Api
     let (mut parts, body) = request.into_parts();
     let limit = match parts.uri.path() {
         path if path.starts_with(settings::PATH) => settings::MAX_BODY_BYTES,
+        path if path.starts_with(import::PATH) => import_batches::MAX_BODY_BYTES,
         path if path.starts_with(configuration::PATH) => configuration::MAX_BODY_BYTES,
         _ => MAX_JSON_BYTES,
     };

@@ -4,6 +4,7 @@
 mod api_tokens;
 mod app_passwords;
 mod apps;
+mod import;
 mod names;
 mod saml;
 
@@ -101,6 +102,7 @@ impl Teller<'_> {
         let told = told
             .or_else(|| self.of_api_token(deed))
             .or_else(|| self.of_app_password(deed))
+            .or_else(|| self.of_import(deed))
             .or_else(|| self.of_saml(deed));
         let told =
             told.or_else(|| self.of_names(deed)).or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
@@ -147,6 +149,7 @@ impl Teller<'_> {
             "edit_user" | "sync_user" => [self.changed(deed, who), not.person_changed(who)],
             "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
             "reset_factors" => [done.factors_reset(who), not.factors_reset(who)],
+            "upgrade_password" => [done.password_upgraded(who), not.person_changed(who)],
             "change_password" => [done.password_changed(who), not.password_changed(who)],
             "forgot_password" => [done.password_forgotten(who), not.password_forgotten(who)],
             "new_authenticator" | "set_up_authenticator" => {
