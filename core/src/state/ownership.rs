@@ -142,7 +142,7 @@ impl View {
     /// Whether a cell has a restriction, and only configurations have written it.
     pub fn is_restricted_by_apply(&self, collection: Collection, id: &str) -> bool {
         let mut values = self.values_by_origin(collection, id);
-        values.retain(|(value, _)| status::denies(value));
+        values.retain(|(value, _)| status::denies(value) && !status::needs_former_subjects(value));
         !values.is_empty() && values.iter().all(|(_, is_applied)| *is_applied)
     }
 }
