@@ -176,6 +176,8 @@ tasks! {
     RemoveProvider remove_provider 1 "an administrator removes a provider while another node edits it",
     UpgradeImportedHash upgrade_imported_hash 1 "imported users sign in while their passwords change on another node",
     UseKeycloakUrls use_keycloak_urls 1 "an app from Keycloak uses the URLs of its realm",
+    ApplyConflict apply_conflict 1 "pipelines apply configurations on two sides of a partition",
+    ApplyAfterDisabling apply_after_disabling 1 "a pipeline applies a configuration after an administrator's changes",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
     ImportIdentities import_identities 0 "import users with their subjects and second factors",
     ImportSubjectConflict import_subject_conflict 0 "both sides of a partition import the same sub",
@@ -189,6 +191,7 @@ impl Task {
             || matches!(self, TryRoutes | FollowPages | FillInConsole | Guess | RequestLinkByMail | ShareBrowser)
             || matches!(self, SignInWithKerberos | UseLdap | UpgradeImportedHash | UseKeycloakUrls)
             || matches!(self, ImportIdentities | ImportSubjectConflict)
+            || matches!(self, ApplyConflict | ApplyAfterDisabling)
             || matches!(self, SamlSignIn | SamlRollover)
             || matches!(self, SaveSettings | SettingsConflict | RemoveProvider | UseApiToken | EditOwnProfile)
     }

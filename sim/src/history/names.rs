@@ -39,6 +39,8 @@ pub fn cell(key: &CellId) -> String {
         Origin::COLLECTION => format!("the identity source of user {id}"),
         symbolon_core::state::ImportMarker::COLLECTION => format!("import marker {id}"),
         Group::COLLECTION => format!("group {id}"),
+        symbolon_core::state::Ownership::COLLECTION => format!("the ownership of {}", id.replace('\u{1f}', " by ")),
+        symbolon_core::state::AppliedMark::COLLECTION => "the mark of an applied restriction".to_owned(),
         Membership::COLLECTION => {
             let (user, group) = Membership::parse(id).unwrap_or((id, ""));
             format!("the membership of user {user} in {group}")

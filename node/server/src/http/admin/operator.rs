@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
 use sha2::{Digest, Sha256};
+use symbolon_api::configuration;
 use symbolon_core::link::Place;
 use symbolon_core::login::operator::{self, OperatorProof, SCHEME, WINDOW_MS};
 use symbolon_core::time::Wall;
@@ -84,6 +85,7 @@ async fn judge(app: &App, header: &str, request: Request) -> Result<Request, Api
     let limit = match parts.uri.path() {
         path if path.starts_with(settings::PATH) => settings::MAX_BODY_BYTES,
         path if path.starts_with(import::PATH) => import_batches::MAX_BODY_BYTES,
+        path if path.starts_with(configuration::PATH) => configuration::MAX_BODY_BYTES,
         _ => MAX_JSON_BYTES,
     };
     let bytes = read::body(body, limit).await?;
