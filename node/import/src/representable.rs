@@ -52,6 +52,14 @@ pub fn check_redirect_uri(uri: &str) -> Result<(), String> {
     ))
 }
 
+/// Checks that apps receive a username as the source spelled it. The error is the message of a note.
+pub fn check_username_case(name: &str) -> Result<(), &'static str> {
+    match name.contains(char::is_uppercase) {
+        true => Err("apps receive the username in lowercase: rename the account in apps that match it by exact name"),
+        false => Ok(()),
+    }
+}
+
 /// Whether the text is a plausible `https` URL.
 pub fn is_https_url(url: &str) -> bool {
     url.strip_prefix("https://").is_some_and(|rest| !rest.is_empty()) && has_uri_characters(url)

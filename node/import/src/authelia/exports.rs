@@ -56,6 +56,8 @@ impl Reader {
 
     fn read_identifier(&mut self, row: Field<'_>, user: usize, app_subjects: &mut usize) -> Result<(), Note> {
         if row.get("service")?.required()? != "openid" {
+            let location = row.location_of(&self.source.records.users[user].name);
+            self.note(location, "the identifier is ignored, because its service is not openid");
             return Ok(());
         }
         let (field, sector) = (row.get("identifier")?, row.get("sector_id")?.text()?);

@@ -20,8 +20,10 @@ struct SiteRule<'a> {
     /// The same rule with a further condition, for hosts that `domain_regex`, `{user}` or `{group}` may match, and the
     /// suffixes of those hosts.
     pattern: Option<(Rule<'a>, Vec<String>)>,
-    /// The equivalent public paths, if the rule only exempts paths from sign-in.
-    public_paths: Option<Vec<String>>,
+    /// The public paths for requests that the rule exempts from sign-in.
+    public_paths: Vec<String>,
+    /// Whether the rule matches no other requests.
+    has_exact_paths: bool,
 }
 
 impl<'a> SiteRule<'a> {
@@ -45,20 +47,25 @@ impl<'a> SiteRule<'a> {
         }
         let mut conditional = Rule::read(field, None)?;
         conditional.conditions.insert(0, if has_regex { "domain_regex" } else { "domain" });
-        let mut public_paths = None;
+        let (mut public_paths, mut has_exact_paths) = (Vec::new(), false);
         if rule.policy == Policy::Bypass
             && rule.conditions == ["resources"]
             && field.get("subject")?.items().is_empty()
         {
-            let resources = field.get("resources")?.texts()?.into_iter().map(paths);
-            public_paths = resources.collect::<Option<Vec<_>>>().map(|paths| paths.concat());
+            has_exact_paths = true;
+            for expression in field.get("resources")?.texts()? {
+                let (paths, is_exact) = paths(expression).unwrap_or_default();
+                let fits = public_paths.len() + paths.len() <= MAX_PUBLIC_PATHS;
+                has_exact_paths &= is_exact && fits;
+                public_paths.extend(paths.into_iter().filter(|_| fits));
+            }
         }
-        let public_paths = public_paths.filter(|paths| paths.len() <= MAX_PUBLIC_PATHS);
         Ok(SiteRule {
             rule,
             domains,
             pattern: (!suffixes.is_empty()).then_some((conditional, suffixes)),
             public_paths,
+            has_exact_paths,
         })
     }
 
@@ -98,13 +105,21 @@ impl Reader {
         }
         let mut ids: BTreeSet<String> = self.source.records.apps.iter().map(|app| app.client_id.clone()).collect();
         for (site, location) in sites {
-            let (applicable, public_paths) = applicable(&rules, &site);
+            let Site { rules: applicable, public_paths, lost_exemption } = Site::of(&rules, &site);
             if applicable.first().is_some_and(|rule| rule.is_final() && rule.policy == Policy::Bypass) {
                 self.note(
                     location,
                     "the domain needs no sign-in, so it gets no app: remove forward auth from it in the proxy",
                 );
                 continue;
+            }
+            if let Some(rule) = lost_exemption {
+                let problem = format!(
+                    "some requests that bypass rules exempt now require a sign-in, starting with the rule at {}: add \
+                     any missing paths with `symbolon app set APP public_paths+=PATH`",
+                    rule.location
+                );
+                self.note(&location, problem);
             }
             let mut client_id = site.replacen("*.", "wildcard.", 1);
             while !ids.insert(client_id.clone()) {
@@ -124,41 +139,71 @@ impl Reader {
     }
 }
 
-/// The rules that may apply to a site, apart from the leading ones that become its public paths.
-fn applicable<'r, 'a>(rules: &'r [SiteRule<'a>], site: &str) -> (Vec<&'r Rule<'a>>, BTreeSet<&'r String>) {
-    let (mut applicable, mut public_paths) = (Vec::new(), BTreeSet::new());
-    for rule in rules {
-        match (&rule.public_paths, &rule.pattern) {
-            (Some(paths), _)
-                if rule.covers(site)
-                    && applicable.is_empty()
-                    && public_paths.len() + paths.len() <= MAX_PUBLIC_PATHS =>
-            {
-                public_paths.extend(paths);
-            }
-            _ if rule.covers(site) => applicable.push(&rule.rule),
-            (_, Some((conditional, suffixes))) if suffixes.iter().any(|suffix| site.ends_with(suffix)) => {
-                applicable.push(conditional);
-            }
-            _ => {}
-        }
-    }
-    (applicable, public_paths)
+/// The rules of one host or wildcard.
+#[derive(Default)]
+struct Site<'r, 'a> {
+    /// The rules that may apply, apart from those that exempt only some requests from sign-in.
+    rules: Vec<&'r Rule<'a>>,
+    public_paths: BTreeSet<&'r String>,
+    /// The first exemption that the public paths do not cover.
+    lost_exemption: Option<&'r Rule<'a>>,
 }
 
-/// The public paths that match the same requests as a regular expression. Authelia matches the path with its query,
-/// so `^/health$` has no equivalent: a public path allows any query.
-fn paths(expression: &str) -> Option<Vec<String>> {
+impl<'r, 'a> Site<'r, 'a> {
+    /// An exemption without an equivalent is omitted. That admits no additional request, because the later rules
+    /// cannot allow more than the exemption did.
+    fn of(rules: &'r [SiteRule<'a>], host: &str) -> Self {
+        let mut site = Site::default();
+        for entry in rules {
+            let is_named = entry.covers(host);
+            let rule = match &entry.pattern {
+                _ if is_named => &entry.rule,
+                Some((conditional, suffixes)) if suffixes.iter().any(|suffix| host.ends_with(suffix)) => conditional,
+                _ => continue,
+            };
+            if rule.policy == Policy::Bypass && !rule.is_final() {
+                // An earlier rule may restrict the same paths.
+                let is_public = is_named
+                    && site.rules.is_empty()
+                    && site.public_paths.len() + entry.public_paths.len() <= MAX_PUBLIC_PATHS;
+                site.public_paths.extend(entry.public_paths.iter().filter(|_| is_public));
+                if !(is_public && entry.has_exact_paths) {
+                    site.lost_exemption.get_or_insert(rule);
+                }
+                continue;
+            }
+            site.rules.push(rule);
+            if rule.is_final() {
+                break;
+            }
+        }
+        site
+    }
+}
+
+/// The public paths for requests that a regular expression matches, and whether they cover all such requests. Authelia
+/// matches the path with its query, so `^/health$` has none: a public path allows any query.
+fn paths(expression: &str) -> Option<(Vec<String>, bool)> {
     let rest = expression.strip_prefix('^')?;
-    let forms: [(&str, &[&str]); 5] =
-        [("([/?].*)?$", &["", "/"]), (r"(\?.*)?$", &[""]), ("/.*$", &["/"]), ("/.*", &["/"]), ("/", &["/"])];
-    let (literal, endings) =
-        forms.into_iter().find_map(|(form, endings)| Some((rest.strip_suffix(form)?, endings)))?;
+    let forms: [(&str, &[&str], bool); 8] = [
+        ("([/?].*)?$", &["", "/"], true),
+        (r"(\?.*)?$", &[""], true),
+        ("/.*$", &["/"], true),
+        ("/.*", &["/"], true),
+        ("/", &["/"], true),
+        // These also match longer names, such as `/apis` for `^/api`.
+        (".*$", &["", "/"], false),
+        (".*", &["", "/"], false),
+        ("", &["", "/"], false),
+    ];
+    let (literal, endings, is_exact) = forms
+        .into_iter()
+        .find_map(|(form, endings, is_exact)| Some((rest.strip_suffix(form)?, endings, is_exact)))?;
     let is_plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-_~@".contains(&byte));
     let path = literal.replace(r"\.", ".");
     let is_segment = |segment: &str| !matches!(segment, "" | "." | ".symbolon") && !segment.contains("..");
     let is_valid = literal.split(r"\.").all(is_plain)
         && path.len() < MAX_PUBLIC_PATH_BYTES
         && path.strip_prefix('/')?.split('/').all(is_segment);
-    is_valid.then(|| endings.iter().map(|ending| format!("{path}{ending}")).collect())
+    is_valid.then(|| (endings.iter().map(|ending| format!("{path}{ending}")).collect(), is_exact))
 }

@@ -281,12 +281,60 @@ access_control:
         ["a.example.com", true, [], null],
         ["a.example.net", false, [], null],
         ["b.example.com", false, [], null],
-        ["feed.example.org", false, [], null],
+        ["feed.example.org", false, ["staff"], null],
         ["secret.example.org", false, [], null],
         ["wiki.example.org", false, ["staff"], ["/a.b/", "/api", "/api/"]],
     ]);
     assert_eq!(Value::from_iter(apps.iter().map(summary)), expected);
     assert_eq!(apps[0].profile["origins"], json!(["https://*.example.org"]));
+}
+
+#[test]
+fn a_bypass_rule_without_an_equivalent_requires_a_sign_in_instead() {
+    let bypass = |condition: &str| format!("{{domain: a.example.org, policy: bypass, {condition}}}");
+    let resources = |list: &str| bypass(&format!("resources: [{list}]"));
+    let many = String::from_iter((0..25).map(|index| format!("'^/{index:02}/', ")));
+    let first = Vec::from_iter((0..24).map(|index| format!("/{index:02}/")));
+    let restricted = "{domain: a.example.org, policy: deny, subject: user:ada}";
+    let cases = [
+        (resources("'^/api/.*$'"), json!(["/api/"]), false),
+        (resources("'^/api/.*$', '^/health$', '/feed/', '^.*$', '^/', '^/a/|/b/'"), json!(["/api/"]), true),
+        (resources("'^/api.*$', '^/rpc', '^/a\\.*', '^/b/?.*$'"), json!(["/api", "/api/", "/rpc", "/rpc/"]), true),
+        (resources(&many), json!(first), true),
+        (bypass("networks: [10.0.0.0/8]"), Value::Null, true),
+        (bypass("methods: [GET], resources: ['^/api/.*$']"), Value::Null, true),
+        (format!("{}, {}", bypass("methods: [OPTIONS]"), resources("'^/api/'")), json!(["/api/"]), true),
+        (format!("{restricted}, {}", resources("'^/api/'")), Value::Null, true),
+        ("{domain_regex: '^b', policy: bypass, resources: ['^/api/']}".to_owned(), Value::Null, true),
+    ];
+    for (rules, public_paths, is_noted) in cases {
+        let last = "{domain: a.example.org, policy: two_factor, subject: group:staff}";
+        let source = with(USERS, &format!("access_control: {{rules: [{rules}, {last}]}}")).unwrap();
+        let app = &source.records.apps[0];
+        assert_eq!(
+            json!([app.everyone, app.groups, app.second_factor, app.profile.get("public_paths")]),
+            json!([false, ["staff"], true, public_paths]),
+            "{rules}"
+        );
+        assert_eq!(has_note(&source, "public_paths"), is_noted, "{rules}");
+    }
+    let open = format!("access_control: {{rules: [{restricted}, {{domain: a.example.org, policy: bypass}}]}}");
+    assert!(!with(USERS, &open).unwrap().records.apps[0].everyone);
+}
+
+#[test]
+fn a_username_with_capital_letters_is_noted() {
+    for (name, is_noted) in [("ada", false), ("Ada", true), ("Émile", true)] {
+        let source = with(&format!("users:\n  {name}: {{displayname: Ada}}"), CONFIG).unwrap();
+        assert_eq!(has_note(&source, "lowercase"), is_noted, "{name}");
+    }
+}
+
+#[test]
+fn an_identifier_for_another_service_is_noted() {
+    let identifiers = IDENTIFIERS.replace("openid", "OpenID");
+    let source = parse(&[USERS, CONFIG, &identifiers, TOTP, WEBAUTHN].map(str::as_bytes)).unwrap();
+    assert!(source.records.users[0].sub.is_none() && has_note(&source, "service"));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::clients::oidc;
 use super::field::Field;
 use super::{Config, Reader};
 use crate::MAX_USERS;
-use crate::representable::{MAX_CLAIMS, check_claim, quoted};
+use crate::representable::{MAX_CLAIMS, check_claim, check_username_case, quoted};
 
 /// The keys that are also fields of a profile.
 #[rustfmt::skip]
@@ -115,6 +115,9 @@ impl Reader {
             if !PROFILE_KEYS.contains(&key) && !OTHER_KEYS.contains(&key) {
                 self.note(&location, format!("the unknown key {} is ignored", quoted(key)));
             }
+        }
+        if let Err(problem) = check_username_case(name) {
+            self.note(&location, problem);
         }
         let groups = entry.get("groups")?.texts()?;
         groups.iter().for_each(|group| self.add_group(group, &location));

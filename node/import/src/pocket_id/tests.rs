@@ -83,6 +83,16 @@ fn users_keep_their_subject_groups_claims_and_passkeys() {
 }
 
 #[test]
+fn a_username_with_capital_letters_is_noted() {
+    for (name, is_noted) in [("bob", false), ("Bob", true)] {
+        let mut export = export();
+        export["tables"]["users"][1]["username"] = name.into();
+        let source = read(&[file(export.to_string())]).unwrap();
+        assert_eq!(source.notes.iter().any(|note| note.message.contains("lowercase")), is_noted, "{name}");
+    }
+}
+
+#[test]
 fn clients_keep_their_secret_and_restrictions() {
     let sha256 = json!({ "alg": "sha256", "hash": "00ff" });
     let expiring = json!({ "alg": "sha256", "hash": "11", "expiresAt": "2030-01-01T00:00:00Z" });

@@ -10,7 +10,7 @@ use symbolon_api::import::{ImportedGroup, ImportedPasskey, ImportedUser};
 
 use super::Reader;
 use super::tables::{Claim, Tables, User, is_set};
-use crate::representable::{MAX_CLAIMS, check_claim, quoted};
+use crate::representable::{MAX_CLAIMS, check_claim, check_username_case, quoted};
 
 impl<'a> Reader<'a> {
     pub(super) fn read_groups(&mut self, tables: &'a Tables) {
@@ -32,6 +32,9 @@ impl<'a> Reader<'a> {
             }
             if row.ldap_id.as_ref().is_some_and(|id| !id.is_empty()) {
                 self.note(&location, "the user is imported as a local user, and is no longer synchronized from LDAP");
+            }
+            if let Err(problem) = check_username_case(&row.username) {
+                self.note(&location, problem);
             }
             self.source.records.users.push(ImportedUser {
                 location,
