@@ -65,7 +65,8 @@ pub enum Consequence {
          unverified until then; reason: {0}"
     )]
     NeedsLink(String),
-    #[error("imported without a password, so send a link with `symbolon user invite NAME`; reason: {0}")]
+    // `user invite` refuses a user who has a passkey.
+    #[error("imported without a password, so send a link with `symbolon user reset NAME`; reason: {0}")]
     PasswordLost(String),
     #[error("has no password or passkey: send a link with `symbolon user invite NAME`")]
     NoPassword,
