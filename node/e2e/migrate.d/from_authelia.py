@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import afterwards
 import argon2
 import bcrypt
 import yaml
@@ -44,6 +45,7 @@ def configuration(move: Move, binary: Path | None, is_old: bool) -> dict[str, An
     clients: list[dict[str, Any]] = [
         {id_: "wiki", secret: digest("pbkdf2", move.secrets["wiki"], binary), "authorization_policy": "one_factor"},
         {id_: "vault", secret: f"$plaintext${move.secrets['vault']}"},
+        {id_: "mail", secret: digest("bcrypt", move.secrets["mail"], binary), sector: SECTOR, "authorization_policy": "one_factor"},
         {id_: "phone", "public": True, sector: SECTOR, "authorization_policy": "one_factor"},
     ]
     key = rsa.generate_private_key(65537, 2048)
@@ -53,9 +55,12 @@ def configuration(move: Move, binary: Path | None, is_old: bool) -> dict[str, An
         clients.append({id_: "staff-only", "public": True, "authorization_policy": "staff"})
         rules = [{"policy": "deny", "subject": "user:paul"}, {"policy": "one_factor", "subject": "group:staff"}]
         oidc["authorization_policies"] = {"staff": {"default_policy": "deny", "rules": rules}}
-    oidc["clients"] = [client | {"redirect_uris": [CALLBACK]} for client in clients]
+    oidc["clients"] = [client | {"redirect_uris": [CALLBACK], "grant_types": ["authorization_code", "refresh_token"]} for client in clients]
     sites = [
         {"domain": "notes.example.org", "policy": "bypass", "resources": ["^/api/.*$"]},
+        {"domain": "blog.example.org", "policy": "deny", "subject": "user:paul"},
+        {"domain": "blog.example.org", "policy": "one_factor", "subject": "group:staff"},
+        {"domain": "blog.example.org", "policy": "deny"},
         {"domain": "*.example.org", "policy": "two_factor", "subject": "group:staff"},
     ]
     return {
@@ -74,7 +79,7 @@ def export(move: Move, binary: Path | None) -> None:
         (move.files / name).write_text(yaml.safe_dump(contents))
 
     move.users = {name: User(name, PASSWORD) for name in ALGORITHMS}
-    move.secrets = {"wiki": secrets.token_hex(36), "vault": secrets.token_hex(36)}
+    move.secrets = {"wiki": secrets.token_hex(36), "vault": secrets.token_hex(36), "mail": f"{secrets.token_hex(16)}+/%="}
     users = {
         name: {
             "displayname": name.title(),
@@ -88,13 +93,13 @@ def export(move: Move, binary: Path | None) -> None:
     write("users_database.yml", {"users": users})
     is_old = binary is not None and "--format" in run(binary, "storage", "user", "totp", "export", "--help")
     write("configuration.yml", configuration(move, binary, is_old))
-    totp = move.users["tom"].totp = Totp(base64.b32encode(secrets.token_bytes(32)).decode().rstrip("="), "SHA256", 8)
+    totp = move.users["tom"].totp = Totp(base64.b32encode(secrets.token_bytes(32)).decode().rstrip("="), "SHA256", 8, 15)
     if binary:
         export_database(move, binary, totp, is_old)
     else:
         rows = [{"service": "openid", "sector_id": sector, "username": name} for sector in ("", SECTOR) for name in users]
         write("identifiers.yml", {"identifiers": [row | {"identifier": str(uuid.uuid4())} for row in rows]})
-        app = {"username": "tom", "algorithm": "SHA256", "digits": 8, "period": 30, "secret": b64(totp.secret.encode())}
+        app = {"username": "tom", "algorithm": "SHA256", "digits": 8, "period": 15, "secret": b64(totp.secret.encode())}
         write("totp.yml", {"totp_configurations": [app]})
         key = move.users["wes"].passkey = Passkey(secrets.token_hex(32).encode())
         credential = {"rpid": "localhost", "username": "wes", "description": "Key", "kid": b64(key.id)}
@@ -111,7 +116,7 @@ def export_database(move: Move, binary: Path, totp: Totp, is_old: bool) -> None:
     storage("migrate", "up")
     storage("user", "identifiers", "generate", "--users", ",".join(move.users), "--sectors", f",{SECTOR}")
     storage("user", "identifiers", "export", "--file", move.files / "identifiers.yml")
-    storage("user", "totp", "generate", "tom", "--secret", totp.secret, "--algorithm", "SHA256", "--digits", "8")
+    storage("user", "totp", "generate", "tom", "--secret", totp.secret, "--algorithm", "SHA256", "--digits", "8", "--period", "15")
     if is_old:
         (move.files / "totp.csv").write_text(storage("user", "totp", "export", "--format", "csv"))
     else:
@@ -150,4 +155,13 @@ def check(move: Move) -> None:
         move.expect_refusal(move.users["007"], "staff-only", "without the group")
     site = json.dumps(json.loads(move.command("client", "show", "notes.example.org", "--json")))
     assert "https://notes.example.org" in site and "/api/" in site, site
-    move.ok("the access control rules are forward auth apps")
+    assert afterwards.visit(move, ada, "blog.example.org") == "ada"
+    assert afterwards.visit(move, move.users["paul"], "blog.example.org") is None
+    assert afterwards.visit(move, move.users["007"], "blog.example.org") is None
+    assert afterwards.visit(move, ada, "notes.example.org") is None
+    move.ok("forward auth applies the access control rules")
+    afterwards.rotate_secret(move, ada, "mail")
+    afterwards.replace_totp(move, tom, "vault")
+    if wes.passkey:
+        afterwards.reset_factors(move, wes, "wiki")
+    afterwards.keep_subjects(move, ada, {"wiki": ada.sub, "mail": identifier(move, "ada", SECTOR)})

@@ -8,6 +8,7 @@ import zipfile
 from pathlib import Path
 from typing import Any
 
+import afterwards
 import bcrypt
 import jwt
 from home import run
@@ -34,6 +35,7 @@ def tables(move: Move) -> dict[str, list[dict[str, Any]]]:
         key = Passkey(sub.encode())
         move.users[name] = User(name, passkey=key, sub=sub)
         profile = {"username": name, "first_name": name.title(), "last_name": "Example", "email": f"{name}@example.org"}
+        profile["display_name"] = f"{name.title()} Example"
         users.append({"id": sub, "is_admin": name == "ada", "disabled": name == "dora", **profile})
         keys.append({"user_id": sub, "name": "Phone", "credential_id": b64(key.id), "public_key": b64(key.public_key())})
     move.secrets = {"wiki": secrets.token_hex(16), "staff-only": secrets.token_hex(16)}
@@ -113,7 +115,10 @@ def check(move: Move) -> None:
     ada, bob, dora = (move.users[name] for name in NAMES)
     # The second sign-in to an app uses the upgraded hash of its secret.
     for client in ("wiki", "staff-only", "staff-only", "phone"):
-        move.expect(ada, client, name="Ada Example", groups=["staff"], quota=5)
+        move.expect(ada, client, name="Ada Example", groups=["staff"], quota=5, display_name="Ada Example")
     move.expect(bob, "wiki", email="bob@example.org")
     move.expect_refusal(bob, "staff-only", "without the group")
     move.expect_refusal(dora, "wiki", "while disabled")
+    afterwards.rotate_secret(move, ada, "staff-only")
+    afterwards.reset_factors(move, bob, "wiki")
+    afterwards.keep_subjects(move, ada, {"wiki": ada.sub})

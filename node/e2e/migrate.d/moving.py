@@ -44,10 +44,15 @@ class Totp:
     secret: str
     algorithm: str = "SHA1"
     digits: int = 6
+    period_s: int = 30
+    last_step: int = 0
 
     def code(self) -> str:
+        """A code that was not used before. Servers also accept that of the next time step."""
+        self.last_step = max(int(time.time()) // self.period_s, self.last_step + 1)
+        time.sleep(max(0, (self.last_step - 1) * self.period_s - time.time()))
         key = base64.b32decode(self.secret + "=" * (-len(self.secret) % 8))
-        digest = hmac.digest(key, (int(time.time()) // 30).to_bytes(8, "big"), self.algorithm)
+        digest = hmac.digest(key, self.last_step.to_bytes(8, "big"), self.algorithm)
         offset = digest[-1] & 15
         return str((int.from_bytes(digest[offset : offset + 4], "big") & 0x7FFFFFFF) % 10**self.digits).zfill(self.digits)
 
@@ -106,6 +111,9 @@ class Move:
         self.users: dict[str, User] = {}
         # The client secrets, by client ID.
         self.secrets: dict[str, str] = {}
+        # The browser and the token response of the last sign-in.
+        self.browser: Any = None
+        self.tokens: dict[str, str] = {}
 
     def ok(self, text: str) -> None:
         print(f"ok  {self.folder.name}: {text}", flush=True)
@@ -147,6 +155,11 @@ class Move:
         options = {"HTTP__PLAIN": "true", "HTTP__ADDRESS": self.origin, "CLUSTER__ISSUER": self.origin}
         self.binary, self.env = binary, {f"SYMBOLON_{name}": value for name, value in options.items()}
         with self.server([binary, "serve", "--config", self.config], self.env, "/readyz"):
+            # A new node generates its RS256 key after it has become ready.
+            deadline = time.monotonic() + TIMEOUT_S
+            while '"RSA"' not in self.session().get(f"{self.origin}/jwks", timeout=TIMEOUT_S).text:
+                assert time.monotonic() < deadline, "the node has no RS256 key"
+                time.sleep(0.2)
             yield
 
     def command(self, *arguments: str | Path) -> str:
@@ -162,14 +175,14 @@ class Move:
         """The claims of the ID token, or None if the user's credentials do not lead to a code."""
         browser, verifier = self.session(), secrets.token_urlsafe(48)
         metadata = browser.get(f"{self.origin}/.well-known/openid-configuration", timeout=TIMEOUT_S).json()
-        query = {"client_id": client, "redirect_uri": CALLBACK, "response_type": "code", "scope": "openid profile email groups"}
+        request = {"client_id": client, "redirect_uri": CALLBACK, "response_type": "code", "scope": "openid profile email groups"}
         if client not in self.secrets:
-            query |= {"code_challenge": b64url(hashlib.sha256(verifier.encode()).digest()), "code_challenge_method": "S256"}
-        page = browser.get(metadata["authorization_endpoint"], params=query, allow_redirects=False, timeout=TIMEOUT_S)
-        code = self.follow(browser, page, user)
-        if code is None:
+            request |= {"code_challenge": b64url(hashlib.sha256(verifier.encode()).digest()), "code_challenge_method": "S256"}
+        page = browser.get(metadata["authorization_endpoint"], params=request, allow_redirects=False, timeout=TIMEOUT_S)
+        self.browser, query = browser, parse_qs(urlsplit(self.follow(browser, page, user) or "").query)
+        if "code" not in query:
             return None
-        form = {"grant_type": "authorization_code", "code": code, "redirect_uri": CALLBACK}
+        form = {"grant_type": "authorization_code", "code": query["code"][0], "redirect_uri": CALLBACK}
         form |= {} if client in self.secrets else {"client_id": client, "code_verifier": verifier}
         app, url = requests.Session(), metadata["token_endpoint"]
         app.trust_env = False
@@ -178,13 +191,14 @@ class Move:
             app.auth = (client, self.secrets[client])
         tokens = app.post(url, data=form, timeout=TIMEOUT_S)
         assert tokens.ok, tokens.text
-        token = tokens.json()["id_token"]
+        self.tokens = tokens.json()
+        token = self.tokens["id_token"]
         keys = jwt.PyJWKSet.from_dict(browser.get(metadata["jwks_uri"], timeout=TIMEOUT_S).json())
         key = keys[jwt.get_unverified_header(token)["kid"]].key
         return dict(jwt.decode(token, key, algorithms=["RS256"], audience=client, issuer=self.origin, leeway=5))
 
-    def follow(self, browser: Any, page: Any, user: User) -> str | None:
-        """Answers each page once with what the user has, and returns the authorization code."""
+    def follow(self, browser: Any, page: Any, user: User, callback: str = CALLBACK) -> str | None:
+        """Answers each page once with what the user has, and returns the URL of the redirect to the app."""
         answers = {"/ui/consent": {"answer": "allow"}}
         if user.password:
             answers["/ui/sign-in"] = {"username": user.name, "password": user.password}
@@ -213,8 +227,8 @@ class Move:
                     return None
                 target, passkey = answer.json()["next"], None
             target = urljoin(page.url, target)
-            if target.startswith(CALLBACK):
-                return next(iter(parse_qs(urlsplit(target).query).get("code", [])), None)
+            if target.startswith(callback):
+                return str(target)
             assert target.startswith(f"{self.origin}/"), target
             page = browser.get(target, allow_redirects=False, timeout=TIMEOUT_S)
         raise AssertionError("too many redirects")
