@@ -121,7 +121,8 @@ class Move:
     def session(self) -> Any:
         session = requests.Session()
         session.trust_env = False
-        session.headers["Origin"] = self.origin
+        # A node may close the connection after a request whose body it does not read, and requests does not retry.
+        session.headers.update({"Origin": self.origin, "Connection": "close"})
         return session
 
     @contextmanager
