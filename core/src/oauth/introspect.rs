@@ -145,7 +145,7 @@ impl Introspect {
         // If no node knows the key, the token is not ours.
         let unknown = |wanted| Ok(Outcome::Missing(wanted, Ok(Introspection::Inactive)));
         match verify(on.state, token, on.now.wall, &self.proof) {
-            Ok(VerifiedToken { claims, .. }) if is_for(&caller, &claims) => match person(on, &claims) {
+            Ok(VerifiedToken { claims, .. }) if is_for(on.state, &caller, &claims) => match person(on, &claims) {
                 // The token may have been issued to another app, whose access rule is not the caller's.
                 Ok(Some(person))
                     if !person.may_use(on.state, &caller.id) && !mutants::on(Mutant::IntrospectorRuleUnread) =>
@@ -200,18 +200,22 @@ impl Question for Introspect {
 }
 
 /// Whether a client may see a token: its own ones, those that are meant for it, and all if its profile says so.
-fn is_for(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
-    concerns(caller, claims) || caller.client.introspects_all || mutants::on(Mutant::StrangersTold)
+/// For an app from Keycloak, "all" means those of its realm.
+fn is_for(view: &View, caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
+    let realm = &caller.client.keycloak_realm;
+    let is_of_realm = || view.get::<Client>(&claims.client_id).is_some_and(|owner| owner.keycloak_realm == *realm);
+    let sees_all = caller.client.introspects_all && (realm.is_none() || is_of_realm());
+    concerns(caller, claims) || sees_all || mutants::on(Mutant::StrangersTold)
 }
 
 /// Whether a token is a client's own, or meant for it. A resource server has the audience that it stands for in its own profile.
+/// The audience of an app from Keycloak lists the services that it calls, so only its client ID names it.
 pub(super) fn concerns(caller: &Caller<'_>, claims: &AccessTokenClaims) -> bool {
     let resource = &caller.client.mcp_resource;
     let is_resource =
         |audience: &str| resource.is_some() && crate::state::canonical_mcp_resource(audience) == *resource;
-    let names = |audience: &String| {
-        *audience == *caller.id || caller.client.audience.contains(audience) || is_resource(audience)
-    };
+    let own: &[String] = if caller.client.is_from_keycloak() { &[] } else { &caller.client.audience };
+    let names = |audience: &String| *audience == *caller.id || own.contains(audience) || is_resource(audience);
     let is_meant = match &claims.aud {
         Audience::One(audience) => names(audience),
         Audience::Many(audiences) => audiences.iter().any(names),
