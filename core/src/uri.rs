@@ -15,9 +15,10 @@ pub fn encode(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-/// Appends parameters that are already encoded, and leaves the rest of the URI unchanged.
+/// Appends parameters that are already encoded to the query, and leaves the rest of the URI unchanged.
 pub fn with_query(uri: &str, query: &str) -> String {
-    format!("{uri}{}{query}", if uri.contains('?') { '&' } else { '?' })
+    let (uri, fragment) = uri.split_at(uri.find('#').unwrap_or(uri.len()));
+    format!("{uri}{}{query}{fragment}", if uri.contains('?') { '&' } else { '?' })
 }
 
 /// The text after the first `?`.
@@ -256,6 +257,7 @@ mod tests {
         for (uri, expected) in [("app:/../a", "app:/../a?b=1"), ("HTTP://A:80?a=%7e", "HTTP://A:80?a=%7e&b=1")] {
             assert_eq!(with_query(uri, "b=1"), expected);
         }
+        assert_eq!(with_query("https://a/#/c?d", "b=1"), "https://a/?b=1#/c?d");
         for (text, expected) in [("aZ0-._~", "aZ0-._~"), ("a b+/%*", "a%20b%2B%2F%25%2A"), ("é", "%C3%A9")] {
             assert_eq!(encode(text), expected);
         }

@@ -160,3 +160,37 @@ fn wildcards_require_a_realm_and_a_fixed_origin() {
     let without_uri = flow.query("").replace("redirect_uri=", "other=");
     assert!(matches!(flow.authorize(&without_uri, true), Authorization::Broken { .. }));
 }
+
+#[test]
+fn a_shared_audience_does_not_let_an_app_introspect_other_apps_tokens() {
+    let mut flow = flow(|web| web.audience = list(&["account", "api"]));
+    let form = format!("token={}", tokens(&mut flow).access_token);
+    for (id, realm, introspects_all, expected) in [
+        ("api", "acme", false, true),
+        ("wiki", "acme", false, false),
+        ("gateway", "acme", true, true),
+        ("stranger", "other", true, false),
+    ] {
+        let mut caller = client(ClientAuthMethod::SecretBasic, &[]);
+        (caller.keycloak_realm, caller.audience) = (Some(realm.into()), list(&["account", "api"]));
+        flow.world.register(id, Client { introspects_all, ..caller });
+        let Verdict::Done(response) = flow.world.introspect(Some(&basic(id, SECRET)), &form) else { panic!("{id}") };
+        assert_eq!(json!(response)["active"], expected, "{id}");
+    }
+}
+
+#[test]
+fn responses_keep_the_route_of_a_hash_router() {
+    let mut flow = flow(|web| web.redirect_uris = list(&["https://app.example/*"]));
+    tokens(&mut flow);
+    for (fragment, mode, start, end) in [
+        ("/home", "fragment", "#/home&code=", "acme"),
+        ("/home", "query", "?code=", "acme#/home"),
+        ("iss%3Dold", "fragment", "#code=", "acme"),
+    ] {
+        let query =
+            flow.query(&format!("&response_mode={mode}")).replace("%2Fback", &format!("%2Fback%23{fragment}"));
+        let Authorization::Back(to) = flow.authorize(&query, true) else { panic!("{fragment}") };
+        assert!(to.starts_with(&format!("https://app.example/back{start}")) && to.ends_with(end), "{to}");
+    }
+}

@@ -196,14 +196,15 @@ impl<'a> Redirect<'a> {
         if let Some(token) = &signed {
             all = vec![("response", token)];
         }
+        let address = wildcard::response_target(self.address);
         if self.by_form {
             let fields = all.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
-            return Authorization::Post { app: self.client.name.clone(), address: self.address.to_owned(), fields };
+            return Authorization::Post { app: self.client.name.clone(), address: address.to_owned(), fields };
         }
         let query = serde_urlencoded::to_string(all).expect("pairs of strings make a query");
         Authorization::Back(match self.by_fragment {
-            true => format!("{}#{query}", self.address),
-            false => uri::with_query(self.address, &query),
+            true => format!("{address}{}{query}", if address.contains('#') { '&' } else { '#' }),
+            false => uri::with_query(address, &query),
         })
     }
 }
