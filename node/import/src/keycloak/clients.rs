@@ -29,6 +29,8 @@ const LOST_FEATURES: [(&str, &str); 7] = [
     ("id.token.encrypted.response.alg", "ID tokens are not encrypted: turn off decryption in the app"),
     ("user.info.encrypted.response.alg", "userinfo responses are not encrypted: turn off decryption in the app"),
 ];
+/// The first version of Keycloak in which a client can introspect only tokens that list it as an audience.
+const AUDIENCE_CHECK_VERSION: [u32; 3] = [26, 6, 2];
 
 pub fn location(export: &Export<'_>, client: &Client) -> String {
     format!("{}, client {}", export.file, client.client_id)
@@ -65,6 +67,7 @@ pub fn convert<'a>(
         converter.set("keycloak_realm", export.url_name());
         converter.authentication();
         converter.grants(account);
+        converter.introspection();
         converter.addresses();
         converter.tokens(mapped);
         converter.roles(account);
@@ -210,6 +213,21 @@ impl Converter<'_, '_> {
         }
     }
 
+    fn introspection(&mut self) {
+        let is_old = |version: &String| {
+            let numbers = Vec::from_iter(version.split(['.', '-']).map_while(|part| part.parse::<u32>().ok()));
+            !numbers.is_empty() && numbers[..] < AUDIENCE_CHECK_VERSION[..]
+        };
+        let is_unchecked = self.context.export.realm.keycloak_version.as_ref().is_some_and(is_old)
+            || self.client.attributes.is_on("allow.token.introspection.without.audience.check");
+        if is_unchecked && !self.is_public() && !self.is_disabled() {
+            self.set("introspects_all", true);
+            self.note(
+                "the app can introspect all tokens of the realm, as in Keycloak: clear introspects_all if unused",
+            );
+        }
+    }
+
     fn addresses(&mut self) {
         let (client, attributes) = (self.client, &self.client.attributes);
         // Built-in names are translation keys, such as `${client_account}`.
@@ -256,6 +274,9 @@ impl Converter<'_, '_> {
             }
         } else if attributes.get("pkce.code.challenge.method") != Some("S256") {
             self.note("the PKCE method plain is not supported: use S256 in the app");
+        }
+        if self.is_public() && sign_in.uris.iter().any(|uri| !uri.starts_with("https://")) {
+            self.note("users must give consent at every sign-in that returns to a redirect URI without https");
         }
         for (field, action, uris) in
             [("redirect_uris", "sign-in", sign_in), ("post_logout_redirect_uris", "sign-out", sign_out)]

@@ -38,6 +38,8 @@ pub struct Realm {
     pub default_signature_algorithm: Option<String>,
     pub access_token_lifespan: Option<i64>,
     pub verify_email: Option<bool>,
+    pub login_with_email_allowed: Option<bool>,
+    pub keycloak_version: Option<String>,
     pub registration_allowed: Option<bool>,
     pub password_policy: Option<String>,
     pub otp_policy_algorithm: Option<String>,

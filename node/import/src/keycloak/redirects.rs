@@ -25,7 +25,7 @@ pub struct Redirects {
 pub fn convert<'a>(client: &Client, entries: impl Iterator<Item = &'a str>) -> Redirects {
     let mut redirects = Redirects::default();
     for entry in entries.map(str::trim).filter(|entry| !entry.is_empty()) {
-        let entry = absolute(client, entry);
+        let entry = without_open_port(absolute(client, entry));
         let uri = match entry.strip_suffix('*') {
             Some(prefix) => Some(format!("{}/", prefix.strip_suffix('/').unwrap_or(prefix)))
                 .filter(|prefix| is_web_url(prefix, true) && !prefix.contains('?'))
@@ -39,6 +39,14 @@ pub fn convert<'a>(client: &Client, entries: impl Iterator<Item = &'a str>) -> R
         redirects.uris.extend(uri);
     }
     redirects
+}
+
+/// Rewrites `http://localhost:*` to `http://localhost/*`, which matches any port.
+fn without_open_port(entry: String) -> String {
+    match entry.strip_suffix(":*") {
+        Some(origin @ ("http://localhost" | "http://127.0.0.1" | "http://[::1]")) => format!("{origin}/*"),
+        _ => entry,
+    }
 }
 
 /// Resolves a path against the client's root URL.

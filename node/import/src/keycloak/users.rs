@@ -93,8 +93,17 @@ impl Context<'_> {
         self.check_sign_in_methods(user, &mut record, report);
         if record.needs_link.is_some() {
             (record.password, record.password_hash) = (None, None);
+        } else if self.loses_email_sign_in(user, name) {
+            report.note(&location, "the email address is not verified, so the user must sign in with the username");
         }
         record
+    }
+
+    /// Keycloak accepts an unverified email address in place of the username. Symbolon does not.
+    fn loses_email_sign_in(&self, user: &User, name: &str) -> bool {
+        self.export.realm.login_with_email_allowed != Some(false)
+            && user.email_verified != Some(true)
+            && filled(user.email.as_ref()).is_some_and(|email| !email.eq_ignore_ascii_case(name))
     }
 
     /// Keycloak would stop the user after the password. Symbolon would not, so the user needs a link.

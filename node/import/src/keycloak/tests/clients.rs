@@ -105,7 +105,8 @@ fn redirect_uris_are_never_widened_and_every_loss_is_reported() {
         ("*", None, true),
         ("https://*", None, true),
         ("https://*.example/cb", None, true),
-        ("http://localhost:*", None, true),
+        ("http://localhost:*", Some("http://localhost/*"), false),
+        ("http://wiki.example:*", None, true),
         ("app://*", None, true),
         ("https://wiki.example/?a=*", None, true),
         ("https://wiki.example/#/cb", None, true),
@@ -126,6 +127,35 @@ fn redirect_uris_are_never_widened_and_every_loss_is_reported() {
         let fields =
             json!({ "redirectUris": ["https://a.example/"], "attributes": { "post.logout.redirect.uris": list } });
         assert_eq!(app(&fields, &json!({})).profile["post_logout_redirect_uris"], uris);
+    }
+}
+
+#[test]
+fn only_clients_that_keycloak_did_not_check_can_introspect_all_tokens() {
+    let exempt = json!({ "attributes": { "allow.token.introspection.without.audience.check": "true" } });
+    let cases = [
+        ("26.6.1", json!({}), true),
+        ("9.0.3", json!({ "bearerOnly": true }), true),
+        ("18.0.0.redhat-00001", json!({}), true),
+        ("26.6.2", json!({}), false),
+        ("999.0.0-SNAPSHOT", json!({}), false),
+        ("unknown", json!({}), false),
+        ("26.7.3", exempt, true),
+        ("24.0.5", json!({ "publicClient": true }), false),
+        ("24.0.5", json!({ "enabled": false }), false),
+    ];
+    for (version, fields, expected) in cases {
+        let app = app(&fields, &json!({ "keycloakVersion": version }));
+        assert_eq!(app.profile.contains_key("introspects_all"), expected, "{version} {fields}");
+    }
+}
+
+#[test]
+fn a_public_client_without_https_is_reported() {
+    for (uri, is_reported) in [("https://a.example/*", false), ("http://a.example/*", true), ("app:/cb", true)] {
+        let attributes = json!({ "pkce.code.challenge.method": "S256" });
+        let fields = json!({ "publicClient": true, "redirectUris": [uri], "attributes": attributes });
+        assert_eq!(has_note(&convert(&fields, &json!({})), "client wiki"), is_reported, "{uri}");
     }
 }
 

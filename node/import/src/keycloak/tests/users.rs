@@ -222,3 +222,18 @@ fn values_beyond_the_limit_of_a_claim_are_reported() {
         assert_eq!(has_note(&source, "user ada"), is_reported);
     }
 }
+
+#[test]
+fn users_who_can_no_longer_sign_in_by_email_are_reported() {
+    let cases = [
+        (json!({ "email": "ada@example.org" }), true, true),
+        (json!({ "email": "ada@example.org" }), false, false),
+        (json!({ "email": "ada@example.org", "emailVerified": true }), true, false),
+        (json!({ "email": "ada@example.org", "username": "ada@example.org" }), true, false),
+        (json!({}), true, false),
+    ];
+    for (fields, is_allowed, is_reported) in cases {
+        let source = realm(&json!({ "users": [ada(&fields)], "loginWithEmailAllowed": is_allowed }));
+        assert_eq!(source.notes.iter().any(|note| note.location.contains("user ada")), is_reported, "{fields}");
+    }
+}
