@@ -95,6 +95,11 @@ fn report_settings(export: &Export<'_>, report: &mut Report) {
         let name = export.url_name();
         report.note(file, format!("the realm's name in URLs is now {name}: update the issuer URL in each app"));
     }
+    if let Some(url) = realm.attributes.get("frontendUrl") {
+        let message = "this URL is part of the realm's issuer: unless it is the cluster's issuer URL, set it with \
+                       `symbolon settings set keycloak base_url=URL`";
+        report.note(&format!("{file}, frontend URL {url}"), message);
+    }
     let settings = [
         (
             true,

@@ -40,6 +40,7 @@ pub struct Realm {
     pub verify_email: Option<bool>,
     pub login_with_email_allowed: Option<bool>,
     pub keycloak_version: Option<String>,
+    pub attributes: Config,
     pub registration_allowed: Option<bool>,
     pub password_policy: Option<String>,
     pub otp_policy_algorithm: Option<String>,

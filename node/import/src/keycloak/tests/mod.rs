@@ -112,3 +112,11 @@ fn providers_that_are_not_imported_are_named() {
     }));
     assert_eq!(["github", "ldap", "old"].map(|name| has_note(&source, name)), [true, true, false]);
 }
+
+#[test]
+fn a_frontend_url_is_reported() {
+    for (url, is_reported) in [("https://sso.example/auth", true), ("", false)] {
+        let source = realm(&json!({ "attributes": { "frontendUrl": url } }));
+        assert_eq!(has_note(&source, &format!("frontend URL {url}")), is_reported);
+    }
+}
