@@ -188,7 +188,9 @@ async fn realm_urls_serve_an_unchanged_app_until_they_are_turned_off() {
     let mut bob = Browser::new(&world);
     bob.password("bob").await.expect(200);
     verify_documents(&world).await;
-    assert!(html(&alice.get("/ui/apps/shop/settings").await.expect(200)).contains("acme"));
+    for page in ["/ui/apps/shop", "/ui/apps/shop/settings"] {
+        assert!(html(&alice.get(page).await.expect(200)).contains("acme"), "{page}");
+    }
     open(&mut bob, &authorization("https://shop.example.other.example/")).await.expect(400);
     let tokens = sign_in(&mut bob).await;
     verify_tokens(&mut bob, &tokens).await;

@@ -73,7 +73,7 @@ fn usable<'a>(view: &'a View, user: &str, typed: &str) -> Vec<Tile<'a>> {
     // People who lack a second factor can set one up when they sign in at the app.
     let may_use = |id: &str| matches!(verdict(id), Ok(()) | Err(DenialReason::NoSecondFactor));
     let tile = |(id, client): (&'a Arc<str>, &'a Client)| {
-        let start = start_of(id, client, &view.config.issuer).filter(|_| may_use(id))?;
+        let start = start_of(id, client, &view.issuer_for(client)).filter(|_| may_use(id))?;
         let icon = AppIcon::new(app_logos::url(view, id, client.logo_uri.as_deref()), &client.name);
         Some(Tile { name: &client.name, start, icon })
     };

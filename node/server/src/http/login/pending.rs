@@ -73,7 +73,7 @@ impl Onward {
                 // No administrator vouches for the URLs of an app that registered itself.
                 let client = view.get::<Client>(id).filter(|client| client.is_self_registered != Some(true))?;
                 let may_use = matches!(view.may_use(user, id), Ok(()) | Err(DenialReason::NoSecondFactor));
-                let address = start_url(id, client, &view.config.issuer).filter(|_| may_use)?;
+                let address = start_url(id, client, &view.issuer_for(client)).filter(|_| may_use)?;
                 Some(AppLink { name: client.name.clone(), address })
             }
         }

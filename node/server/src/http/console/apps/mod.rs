@@ -315,7 +315,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     let mut uses = uses.unwrap_or_default().into_iter();
     let apps = apps.map(|(id, client)| {
         let (people, latest) = uses.next().unwrap_or_default();
-        let start = client.protocol_urls().next().cloned().or_else(|| start_of(id, client, &view.config.issuer));
+        let start = client.protocol_urls().next().cloned().or_else(|| start_of(id, client, &view.issuer_for(client)));
         let place = start.map_or_else(|| id.to_string(), |start| place(&start).to_owned());
         let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
         let icon = AppIcon::new(app_logos::url(&view, id, None), &client.name);

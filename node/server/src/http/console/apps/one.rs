@@ -59,7 +59,7 @@ struct AppPage<'a> {
     /// Whether people are redirected back to the app after signing in.
     has_ways_back: bool,
     start: Option<String>,
-    issuer: &'a str,
+    issuer: String,
     default_minutes: String,
     said: AppForm,
     /// The fields of an app that does not use OAuth 2.0 or OpenID Connect.
@@ -255,8 +255,8 @@ fn page<'a>(
         has_uploaded_logo: view.app_logo(id).is_some(),
         kind: AppKind::of(client),
         has_ways_back: client.grants.contains("authorization_code"),
-        start: start_of(id, client, &view.config.issuer),
-        issuer: &view.config.issuer,
+        start: start_of(id, client, &view.issuer_for(client)),
+        issuer: view.issuer_for(client).into_owned(),
         default_minutes: minutes(u32::try_from(view.config.tokens.access_ttl.as_secs()).unwrap_or(u32::MAX)),
         access: access.in_words(&console.app.text),
         scopes: scopes(view, &said),

@@ -255,7 +255,7 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
         notes,
         access: access::AccessSummary::of(view, id).in_words(&app.text),
         has_inherited_rule,
-        start: start_of(id, client, &view.config.issuer),
+        start: start_of(id, client, &view.issuer_for(client)),
         since: app.now(),
     };
     render(&page)

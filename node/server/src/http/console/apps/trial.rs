@@ -109,8 +109,8 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
     render(&TrialPage {
         app: &segment(&id),
         name: &client.name,
-        issuer: &view.config.issuer,
-        start: start_of(&id, client, &view.config.issuer),
+        issuer: &view.issuer_for(client),
+        start: start_of(&id, client, &view.issuer_for(client)),
         since,
         since_when: frame.time(since),
         worked: worked.map(|at| frame.time(at)),
