@@ -8,7 +8,7 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
@@ -17,6 +17,7 @@ from urllib.request import Request, urlopen
 
 from home import Home, run
 from migration_realm import PASSWORD, REALM, SECRETS, realm
+from migration_spa import check_adapters
 from playwright.sync_api import expect, sync_playwright
 
 VERSION = "26.7.3"
@@ -207,7 +208,7 @@ class KeycloakHalf(Migration):
 
 
 class SymbolonHalf(Migration):
-    def run(self, symbolon: Path) -> None:
+    def run(self, symbolon: Path, launch: Callable[[str], Any]) -> None:
         directory = self.home / "node"
         shutil.rmtree(directory, ignore_errors=True)
         run(symbolon, "init", directory, "--listen", f"127.0.0.1:{self.ports['provider']}")
@@ -227,6 +228,7 @@ class SymbolonHalf(Migration):
             for claim in ("azp", "realm_access", "resource_access"):
                 assert unordered(token[claim]) == unordered(self.state["service"][claim]), token
             print("ok  Symbolon: the service account gets a token with its roles", flush=True)
+            check_adapters(launch, self.home, self.origin, self.state["claims"]["ada"]["wiki"]["id_token"]["sub"])
 
     def command(self, *arguments: str | Path) -> str:
         return run(self.symbolon, *arguments, "--config", self.config, env=self.env)
@@ -290,12 +292,15 @@ def run_suite(symbolon: Path | None, chromium: str, home: Path, reuse: bool) -> 
         ports = {name: free_port() for name in ("provider", *SECRETS)}
         state = {"ports": ports, "passkeys": {}, "claims": {}, "totp_step": 0}
     with sync_playwright() as playwright, ExitStack() as stack:
+
+        def launch(hosts: str) -> Any:
+            return playwright.chromium.launch(executable_path=chromium, args=["--no-sandbox", f"--host-resolver-rules={hosts}"])
+
         # The apps have host names, because an app with a loopback redirect URI would have to use PKCE.
-        arguments = ["--no-sandbox", "--host-resolver-rules=MAP *.test 127.0.0.1"]
-        browser = playwright.chromium.launch(executable_path=chromium, args=arguments)
+        browser = launch("MAP *.test 127.0.0.1")
         stack.callback(browser.close)
         Migration(home, browser, state).start_apps(stack)
         if not reuse:
             KeycloakHalf(home, browser, state).run()
         if symbolon:
-            SymbolonHalf(home, browser, state).run(symbolon)
+            SymbolonHalf(home, browser, state).run(symbolon, launch)
