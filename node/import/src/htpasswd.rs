@@ -84,6 +84,7 @@ fn read_users(file: &str, text: &str, collector: &mut Collector) {
 fn user(line: &str) -> Result<ImportedUser, &'static str> {
     let is_digest = |text: &str| text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_marked = |text: &str| text.starts_with("$$") || sniff::is_hash(text);
     let fields: Vec<&str> = line.splitn(5, ':').map(str::trim).collect();
     let (name, hash) = match fields[..] {
         [_, realm, digest] if is_digest(digest) && !sniff::is_hash(realm) => {
@@ -96,6 +97,9 @@ fn user(line: &str) -> Result<ImportedUser, &'static str> {
                 "this looks like /etc/passwd, /etc/shadow or /etc/group: keep only the active users, as NAME:HASH",
             );
         }
+        [_, first, second, ..] if first.contains(',') && is_marked(first) && is_marked(second) => {
+            return Err("this line contains several users, as in a Traefik label: put each on a line of its own");
+        }
         // Apache and nginx ignore further fields.
         [name, hash, ..] if !name.is_empty() => (name, hash),
         _ => return Err("this line is not of the form NAME:HASH: correct it, or start it with #"),
@@ -106,6 +110,8 @@ fn user(line: &str) -> Result<ImportedUser, &'static str> {
         Some(password) => user.password = Some(Zeroizing::new(password.to_owned())),
         None if hash.is_empty() => {}
         None if hash.starts_with(['!', '*']) => user.disabled = true,
+        // Docker Compose requires every dollar sign to be doubled.
+        None if hash.starts_with("$$") => user.password_hash = Some(Zeroizing::new(hash.replace("$$", "$"))),
         // An unmarked value is a DES hash on Unix, so it must never become the password.
         None => user.password_hash = Some(Zeroizing::new(hash.to_owned())),
     }
@@ -187,12 +193,20 @@ mod tests {
     }
 
     #[test]
+    fn dollar_signs_from_a_compose_file_are_unescaped() {
+        let parsed = read(&[file("a", "cy:$$2y$$05$$abc\n")]);
+        assert_eq!(users(parsed), json!([{ "name": "cy", "password_hash": "$2y$05$abc" }]));
+    }
+
+    #[test]
     fn errors_name_the_line_and_the_cause() {
         for (text, location, cause) in [
             ("ada:$2y$05$abc\n\ns3cret\n", "f, line 3", "NAME:HASH"),
             (":$2y$05$s3cret\n", "f, line 1", "NAME:HASH"),
             ("ada:Our site:0123456789abcdef0123456789abcdef\n", "f, line 1", "htdigest"),
             ("ada:$6$s3cret:19000:0:99999:7::1:\n", "f, line 1", "shadow"),
+            ("ada:$2y$05$s3cret,bob:$2y$05$s3cret\n", "f, line 1", "several users"),
+            ("ada:$$2y$$05$$s3cret,bob:$$2y$$05$$s3cret\n", "f, line 1", "several users"),
             ("staff: ada bob\n", "f", "group file"),
             ("username,password\nada,s3cret\n", "f", "CSV"),
             ("dn: uid=ada\nuserPassword: {SSHA}s3cret\n", "f", "LDIF"),

@@ -1,7 +1,8 @@
 //! Recognizes file formats and password hashes by their first bytes, and splits text into lines.
 
 /// The identifiers of hashes in the modular crypt format, such as `$2y$…`.
-const CRYPT_IDS: [&str; 14] = ["1", "2", "2a", "2b", "2x", "2y", "5", "6", "7", "y", "apr1", "P", "H", "S"];
+const CRYPT_IDS: &[&str] =
+    &["1", "2", "2a", "2b", "2x", "2y", "3", "5", "6", "7", "y", "gy", "apr1", "P", "H", "S", "wp"];
 /// The first letters of longer identifiers, such as `$argon2id$…` and Django's `pbkdf2_sha256$…`.
 const CRYPT_FAMILIES: [&str; 6] = ["argon2", "pbkdf2", "scrypt", "bcrypt", "sha1", "md5"];
 
@@ -53,6 +54,20 @@ pub(crate) fn is_hash(value: &str) -> bool {
         None => is_family(value) && value.matches('$').count() >= 2,
     };
     is_crypt || scheme(value).is_some_and(|(_, rest)| !rest.is_empty())
+}
+
+/// Whether a value is a hash that `passwd -l` has locked by inserting `!` before it.
+pub(crate) fn is_locked_hash(value: &str) -> bool {
+    value.starts_with('!') && is_hash(value.trim_start_matches('!'))
+}
+
+/// Whether a value has no prefix but the shape of what databases store in place of a password: a hexadecimal digest
+/// from MD5 to SHA-512, MySQL's `*` and digest, or Django's `!` and random text for an unusable password.
+pub(crate) fn is_unmarked_hash(value: &str) -> bool {
+    match value.as_bytes() {
+        [b'!' | b'*', rest @ ..] => rest.len() == 40 && rest.iter().all(u8::is_ascii_alphanumeric),
+        digest => [32, 40, 56, 64, 96, 128].contains(&digest.len()) && digest.iter().all(u8::is_ascii_hexdigit),
+    }
 }
 
 /// The lines of a text that uses LF, CRLF or CR.

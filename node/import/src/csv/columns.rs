@@ -48,6 +48,8 @@ pub enum Field {
     PasswordHash,
     /// In Google Workspace, the function with which the password column is hashed.
     HashFunction,
+    /// Whether the password must be changed at the next sign-in.
+    TemporaryPassword,
     /// The `sub` claim.
     Sub,
     /// A custom claim with one value.
@@ -72,6 +74,7 @@ impl fmt::Display for Field {
             Field::Password => "password",
             Field::PasswordHash => "password_hash",
             Field::HashFunction => "password_hash_function",
+            Field::TemporaryPassword => "must_change_password",
             Field::Sub => "sub",
             Field::Claim(name) => return write!(f, "claims.{name}"),
             Field::ListClaim(name) => return write!(f, "claims.{name}[]"),
@@ -137,7 +140,13 @@ const NAMES: &[(Field, &str, &str)] = &[
     (Field::Password, "password initialpassword passwordprofile passwort kennwort motdepasse", ""),
     (Field::PasswordHash, "passwordhash hashedpassword passworthash kennworthash hachagedumotdepasse", "hash"),
     (Field::HashFunction, "passwordhashfunction", ""),
-    (Field::Sub, "sub subject", "uuid objectid entryuuid"),
+    (
+        Field::TemporaryPassword,
+        "mustchangepassword changepasswordatnextsignin changepasswordatnextlogin changepasswordatlogon \
+         forcechangepasswordnextsignin",
+        "",
+    ),
+    (Field::Sub, "sub subject", "uuid objectid objectguid entryuuid"),
 ];
 
 /// Lowercase letters and digits, without the accents of German and French.

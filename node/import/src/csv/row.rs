@@ -26,6 +26,7 @@ pub(super) struct ParsedRow {
     pub(super) has_hash_as_password: bool,
     claims: Map<String, Value>,
     has_hash_function: bool,
+    is_password_temporary: bool,
 }
 
 /// Whether this is the example that Entra ID's template has below its header. Its password is public.
@@ -113,6 +114,7 @@ impl ParsedRow {
             Field::Password => user.password = Some(Zeroizing::new(cell.to_owned())),
             Field::PasswordHash => user.password_hash = Some(Zeroizing::new(value.to_owned())),
             Field::HashFunction => self.has_hash_function = true,
+            Field::TemporaryPassword => self.is_password_temporary = flag()?,
             Field::Sub => user.sub = Some(without_text_marker(value).to_owned()),
             Field::Claim(name) => drop(self.claims.insert(name.clone(), value.into())),
             Field::ListClaim(name) => drop(self.claims.insert(name.clone(), list(value).into())),
@@ -126,9 +128,16 @@ impl ParsedRow {
         if user.password.is_some() && user.password_hash.is_some() {
             return Err("this row has both a password and a password hash: remove one of them".to_owned());
         }
-        if let Some(hash) = user.password.take_if(|value| self.has_hash_function || sniff::is_hash(trim(value))) {
+        let is_hash =
+            |value: &str| sniff::is_hash(value) || sniff::is_locked_hash(value) || sniff::is_unmarked_hash(value);
+        if let Some(hash) = user.password.take_if(|value| self.has_hash_function || is_hash(trim(value))) {
             user.password_hash = Some(Zeroizing::new(trim(&hash).to_owned()));
             self.has_hash_as_password = true;
+        }
+        // Without a password but enabled, the user could request a reset link.
+        user.disabled |= user.password_hash.take_if(|hash| sniff::is_locked_hash(hash)).is_some();
+        if self.is_password_temporary && (user.password.is_some() || user.password_hash.is_some()) {
+            user.needs_link.get_or_insert_with(|| "the file marks the password as temporary".to_owned());
         }
         Ok(())
     }

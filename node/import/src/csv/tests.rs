@@ -117,6 +117,29 @@ fn cells_are_converted_to_fields() {
 }
 
 #[test]
+fn stored_hash_never_becomes_the_password() {
+    let digests = [32, 40, 64, 128].map(|length| "a1".repeat(length / 2));
+    let others = ["$wp$2y$10$abc".to_owned(), format!("*{}", digests[1]), format!("!{}", "xY".repeat(20))];
+    for hash in digests.iter().chain(&others) {
+        assert_eq!(first(&format!("login,password\nada,{hash}")), json!({ "name": "ada", "password_hash": hash }));
+    }
+    for password in ["!important", "deadbeef12", &"xY".repeat(16)] {
+        assert_eq!(first(&format!("login,password\nada,{password}"))["password"], password);
+    }
+}
+
+#[test]
+fn locked_hash_disables_the_user_and_temporary_password_needs_a_link() {
+    for column in ["password", "password_hash"] {
+        assert_eq!(first(&format!("login,{column}\nada,!$6$abc")), json!({ "name": "ada", "disabled": true }));
+    }
+    for (cells, needs_link) in [("s3cret,TRUE", true), ("s3cret,FALSE", false), ("****,TRUE", false)] {
+        let user = first(&format!("login,password,Change Password at Next Sign-In\nada,{cells}"));
+        assert_eq!(user["needs_link"].is_string(), needs_link, "{cells}");
+    }
+}
+
+#[test]
 fn errors_name_the_spreadsheet_row_and_the_cause() {
     let cases: &[(&[u8], &str, &str)] = &[
         (b"Title\r\n\r\nusername,note,status\r\nada,\"a\r\nb\",active\r\n\r\nbob,,s3cret\r\n", "f, row 6", "status"),

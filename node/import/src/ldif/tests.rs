@@ -52,6 +52,7 @@ fn locked_and_expired_accounts_are_disabled() {
         ("pwdStartTime: 2026010200Z", true),
         ("userPassword: {CRYPT}!$6$abc", true),
         ("userPassword: !{SSHA}abc", true),
+        ("userPassword: {CRYPT}*LK*$5$abc", true),
     ] {
         assert_eq!(ada_with(line)["disabled"] == true, is_disabled, "{line}");
     }

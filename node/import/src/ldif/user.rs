@@ -135,8 +135,9 @@ fn read_password(entry: &Entry, user: &mut ImportedUser, collector: &mut Collect
     let Some(&value) = values.first() else { return };
     let (scheme, rest) = sniff::scheme(value).unwrap_or(("", value));
     let is_cleartext = ["CLEARTEXT", "CLEAR", "PLAIN"].contains(&scheme.to_ascii_uppercase().as_str());
-    // `passwd -l` and LDAP Account Manager lock an account by inserting `!` before the hash.
-    let is_locked = rest.starts_with('!') && (!scheme.is_empty() || sniff::is_hash(rest.trim_start_matches('!')));
+    // `passwd -l` and LDAP Account Manager lock an account by inserting `!` before the hash, and Solaris `*LK*`.
+    let is_locked =
+        !scheme.is_empty() && (rest.starts_with('!') || rest.starts_with("*LK*")) || sniff::is_locked_hash(rest);
     match rest.trim() {
         "" | "*" | "x" | "!" | "!!" => {}
         _ if is_cleartext => user.password = Some(Zeroizing::new(rest.to_owned())),
