@@ -287,6 +287,26 @@ fn repeated_import_on_another_node_restores_nothing_and_adds_new_records() {
 }
 
 #[test]
+fn later_export_names_users_who_are_disabled_only_in_the_source() {
+    let mut cluster = cluster(1);
+    let export = |disabled: [bool; 3]| {
+        let users = ["eva", "ben", "kim"].into_iter().zip(disabled);
+        import(&[], users.map(|(name, disabled)| UserRecord { disabled, ..user(name, &[]) }).collect(), Vec::new())
+    };
+    cluster.ask(0, export([false, true, false])).expect("valid records");
+    let report = plan(&cluster, &export([true, true, false]));
+    assert_eq!((codes(&report, "eva"), report.notices.len(), report.has_changes), (vec!["still_enabled"], 1, false));
+}
+
+#[test]
+fn verified_address_that_is_shared_within_a_batch_has_a_notice() {
+    let twin =
+        UserRecord { profile: json!({ "email": "EVA@example.org", "email_verified": true }), ..user("ben", &[]) };
+    let report = plan(&cluster(1), &import(&[], vec![user("eva", &[]), twin, user("kim", &[])], Vec::new()));
+    assert_eq!((codes(&report, "ben"), report.notices.len()), (vec!["shared_email"], 1));
+}
+
+#[test]
 fn denial_is_written_before_its_app_also_for_a_user_of_an_earlier_import() {
     let mut cluster = cluster(1);
     cluster.ask(0, import(&[], vec![user("eva", &[])], Vec::new())).expect("a valid record");

@@ -47,6 +47,8 @@ struct Pass<'a> {
     groups: BTreeMap<&'a str, groups::Target>,
     /// The groups that this batch creates.
     new_groups: BTreeSet<String>,
+    /// The verified email addresses of the users that this batch creates.
+    verified_addresses: BTreeSet<String>,
 }
 
 /// The cause of a record's error, with its remedy.
@@ -89,6 +91,7 @@ impl Import {
             changes: Vec::new(),
             groups: BTreeMap::new(),
             new_groups: BTreeSet::new(),
+            verified_addresses: BTreeSet::new(),
         };
         pass.add_scopes(&records.scopes);
         pass.add_groups(&records.groups);

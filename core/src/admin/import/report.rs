@@ -75,6 +75,8 @@ pub enum Consequence {
     PasskeyLost(String),
     #[error("disabled in the source, and stays disabled")]
     Disabled,
+    #[error("disabled in the source, but already imported and enabled here: run `symbolon user disable NAME`")]
+    StillEnabled,
     #[error("becomes an administrator")]
     Administrator,
     #[error("becomes a help desk member")]
@@ -109,6 +111,7 @@ impl Consequence {
             Consequence::AuthenticatorLost(_) => "authenticator_lost",
             Consequence::PasskeyLost(_) => "passkey_lost",
             Consequence::Disabled => "disabled",
+            Consequence::StillEnabled => "still_enabled",
             Consequence::Administrator => "administrator",
             Consequence::HelpDesk => "help_desk",
             Consequence::RoleWithheld => "role_withheld",

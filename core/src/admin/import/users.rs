@@ -80,7 +80,9 @@ impl<'a> Pass<'a> {
             // A verified address would let the user in through the page for forgotten passwords.
             profile.email_verified = profile.email_verified.filter(|is_verified| !is_verified);
         }
-        if profile.verified_address().is_some_and(|address| state.is_address_of_another(address, &name)) {
+        if let Some(address) = profile.verified_address()
+            && (!self.verified_addresses.insert(form(address)) || state.is_address_of_another(address, &name))
+        {
             consequences.push(Consequence::SharedEmail);
         }
         self.changes.extend([Change::put(name.as_str(), &profile)?, Change::put(name.as_str(), &sub)?]);
@@ -189,6 +191,9 @@ impl<'a> Pass<'a> {
         check_same_mapping("user", mapped.as_deref(), Some(name))?;
         if self.on.state.get::<Sub>(name) != Some(sub) {
             return Ok(());
+        }
+        if user.disabled && self.on.state.user(name).is_some_and(|here| !here.is_disabled) {
+            self.notify(&user.location, name, vec![Consequence::StillEnabled]);
         }
         let first_change = self.changes.len();
         for app in &user.denied_apps {
