@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use ldap3::adapters::PagedResults;
 use ldap3::controls::RawControl;
@@ -194,6 +194,24 @@ async fn entries_have_the_selected_attributes_and_cannot_be_changed() {
     }
     let uppercase = json!({ "client_id": "Mail", "client_name": "Mail", "ldap": true });
     server.world.json("POST", "/api/admin/clients", Some(uppercase)).await.expect(400);
+}
+
+#[tokio::test]
+async fn refusal_of_a_correct_password_is_delayed_while_imported_hashes_remain() {
+    let server = Server::start(&[]).await;
+    let slow = "$pbkdf2-sha256$1000000$xphTKoUQQgghREip9Z4TAg$ws3zB4s2xBayb7EJsel8cWCZDoTLX3NEcWTfjnlJdgI";
+    let users = json!([{ "name": "slow", "password_hash": slow }]);
+    let body = json!({ "options": { "source": "test" }, "records": { "users": users } });
+    server.world.json("POST", "/api/admin/import", Some(body)).await.expect(200);
+    let ldap = &mut server.connect().await;
+    // The first failure also measures the hashes. After it, the delay is a fixed timer.
+    let mut times = Vec::new();
+    for password in ["wrong", "wrong", "alice123"] {
+        let started = Instant::now();
+        assert_eq!(bind(ldap, "uid=alice,ou=people,dc=mail,dc=symbolon", password).await, 49);
+        times.push(started.elapsed());
+    }
+    assert!(times[2] > times[1] / 3, "{times:?}");
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::state::{ImportedPassword, Member};
 use symbolon_core::time::Tick;
 use tokio::sync::{Mutex, Semaphore, oneshot};
+use zeroize::Zeroizing;
 
 use crate::crypto::password;
 use crate::runtime::handle::Handle;
@@ -67,15 +68,16 @@ impl BlockingPool for FailureDelay {
         let check = self.0.pool.work(work);
         Box::pin(async move {
             let worked = check.await;
-            if matches!(worked, Some(Worked::Verified { matches: false, .. })) && shared.has_imported_passwords() {
-                let _place = shared.delayed.try_acquire();
-                let rest = shared.slowest_check(&password).await.saturating_sub(shared.since(started));
-                if !rest.is_zero() {
-                    tokio::time::sleep(rest).await;
-                }
+            if matches!(worked, Some(Worked::Verified { matches: false, .. })) {
+                shared.delay(&password, started).await;
             }
             worked
         })
+    }
+
+    fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> Pending<()> {
+        let shared = self.0.clone();
+        Box::pin(async move { shared.delay(&password, started_micros).await })
     }
 
     fn probe(&self, call: Call) -> Pending<ProbeResponse> {
@@ -88,6 +90,17 @@ impl BlockingPool for FailureDelay {
 }
 
 impl Shared {
+    async fn delay(&self, password: &str, started_micros: u64) {
+        if !self.has_imported_passwords() {
+            return;
+        }
+        let _place = self.delayed.try_acquire();
+        let rest = self.slowest_check(password).await.saturating_sub(self.since(started_micros));
+        if !rest.is_zero() {
+            tokio::time::sleep(rest).await;
+        }
+    }
+
     fn has_imported_passwords(&self) -> bool {
         self.handle.view().ids(ImportedPassword::COLLECTION, "").next().is_some()
     }

@@ -8,6 +8,7 @@ use symbolon_core::ask::{Attested, Call, Work, Worked};
 use symbolon_core::fault::Invalid;
 use symbolon_core::oauth::ProbeResponse;
 use symbolon_core::state::{MergedSection, SectionName, View};
+use zeroize::Zeroizing;
 
 use super::Candidate;
 use crate::config::{Settings, sections};
@@ -185,6 +186,10 @@ impl BlockingPool for Redirected<dyn BlockingPool> {
             // A password must not reach the server that only lists the hosts of nodes.
             Ok(None) | Err(_) => Box::pin(std::future::ready(Some(Worked::Attested(Attested::Silent)))),
         }
+    }
+
+    fn delay_refusal(&self, password: Zeroizing<String>, started_micros: u64) -> Pending<()> {
+        self.own.delay_refusal(password, started_micros)
     }
 
     fn probe(&self, call: Call) -> Pending<ProbeResponse> {

@@ -253,6 +253,12 @@ pub trait BlockingPool: Send + Sync {
         })
     }
 
+    /// Waits until a check of this password that started at `started_micros` would have failed. This hides that a
+    /// password was correct if the caller refuses it anyway.
+    fn delay_refusal(&self, _password: Zeroizing<String>, _started_micros: u64) -> Pending<()> {
+        Box::pin(std::future::ready(()))
+    }
+
     /// Starts a job that may block, such as a database query, without waiting for its end.
     fn run(&self, job: Box<dyn FnOnce() + Send>) {
         tokio::task::spawn_blocking(job);

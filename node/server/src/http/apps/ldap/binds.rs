@@ -96,9 +96,12 @@ impl Binds {
             return Err(RATE_LIMITED);
         }
         let was_checked = Arc::new(AtomicBool::new(false));
+        let (password, started) = (bind.password.clone(), self.app.clock.micros());
         let outcome = self.check(actor, Attempt(bind, was_checked.clone())).await;
         if outcome.is_ok() || !was_checked.load(Ordering::Relaxed) {
             self.failures.give_back(&user, refill_ms);
+        } else {
+            self.app.blocking_pool.delay_refusal(password, started).await;
         }
         outcome
     }
