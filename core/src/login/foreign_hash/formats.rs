@@ -12,6 +12,18 @@ use crate::state::MAX_IMPORTED_HASH_BYTES;
 /// A shorter output would let too many passwords match.
 const MIN_OUTPUT_BYTES: usize = 16;
 
+/// What LDAP servers, Spring Security and Dovecot put before a hash that names its own algorithm.
+const WRAPPERS: &[&str] = &[
+    "{CRYPT}",
+    "{ARGON2}",
+    "{BCRYPT}",
+    "{BLF-CRYPT}",
+    "{SHA256-CRYPT}",
+    "{SHA512-CRYPT}",
+    "{ARGON2I}",
+    "{ARGON2ID}",
+];
+
 /// Schemes that are recognized only to name them in the error: their prefixes in lowercase, and their names. Any other
 /// prefix is never shown, because it may be the start of an unhashed password.
 const UNSUPPORTED: &[(&str, &str)] = &[
@@ -24,7 +36,6 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("{sasl}", "{SASL}"),
     ("{kerberos}", "{KERBEROS}"),
     ("{cleartext}", "{CLEARTEXT}"),
-    ("{pbkdf2_sha256}", "{PBKDF2_SHA256}"),
     ("$apr1$", "$apr1$ (MD5)"),
     ("$1$", "$1$ (MD5)"),
     ("$md5", "$md5$ (MD5)"),
@@ -63,8 +74,8 @@ static CRYPT64: LazyLock<Encoding> = LazyLock::new(|| {
 type Parts = (Scheme, Vec<u8>, Vec<u8>);
 
 pub(super) fn read(text: &str) -> Result<Parts, Invalid> {
-    let wrappers = ["{CRYPT}", "{ARGON2}", "{BCRYPT}"];
-    let inner = wrappers.iter().find_map(|wrapper| strip(text, wrapper)).unwrap_or(text);
+    let django = || text.strip_prefix("argon2").filter(|rest| rest.starts_with("$argon2"));
+    let inner = WRAPPERS.iter().find_map(|wrapper| strip(text, wrapper)).or_else(django).unwrap_or(text);
     if inner.starts_with(['!', '*']) {
         return Err(refusal("the password is locked at the source"));
     }
@@ -79,6 +90,9 @@ pub(super) fn read(text: &str) -> Result<Parts, Invalid> {
 fn dispatch(text: &str) -> Option<(&'static str, Option<Parts>)> {
     if let Some(tagged) = text.strip_prefix('{') {
         let (tag, rest) = tagged.split_once('}')?;
+        if tag.eq_ignore_ascii_case("PBKDF2_SHA256") {
+            return Some(("PBKDF2", packed_pbkdf2(rest)));
+        }
         if let Some(suffix) = strip(tag, "PBKDF2") {
             return Some(("PBKDF2", pbkdf2(pbkdf2_digest(suffix)?, rest, base64)));
         }
@@ -165,6 +179,15 @@ fn pbkdf2(digest: Digest, text: &str, decode_salt: fn(&str) -> Option<Vec<u8>>) 
     // Each block of the output is computed separately at the full cost, and the first one is sufficient.
     output.truncate(digest.bytes());
     Some((Scheme::Pbkdf2 { digest, iterations }, decode_salt(salt)?, output))
+}
+
+/// The format of 389 Directory Server and FreeIPA: big-endian iterations, 64 bytes of salt and the output, in base64.
+fn packed_pbkdf2(text: &str) -> Option<Parts> {
+    let (bytes, digest) = (base64(text)?, Digest::Sha256);
+    let (iterations, rest) = bytes.split_first_chunk()?;
+    let (salt, output) = rest.split_at_checked(64)?;
+    let iterations = Some(u32::from_be_bytes(*iterations)).filter(|iterations| *iterations > 0)?;
+    Some((Scheme::Pbkdf2 { digest, iterations }, salt.into(), output.get(..digest.bytes())?.into()))
 }
 
 /// `ln=16,r=8,p=1$SALT$OUTPUT`
