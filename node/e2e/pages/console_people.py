@@ -8,7 +8,7 @@ from console import administer
 from playwright.sync_api import expect
 from scenes import scene
 
-from stage import PASSWORD, Person, Stage
+from stage import PASSWORD, Person, Proxy, Stage
 
 
 def guess_password(node, name):
@@ -276,3 +276,26 @@ def import_csv(stage: Stage, person: Person) -> None:
     expect(person.page.locator("#links a")).to_have_text([user])
     person.look("import-result")
     assert person.node.run("user", "show", user)["groups"] == [group]
+
+
+@scene("an import is previewed on one node and confirmed on another", plain=False)
+def import_across_nodes(stage: Stage, person: Person) -> None:
+    proxy = Proxy()
+    options = {"CLUSTER__ISSUER": proxy.origin}
+    first = person.node = stage.begin_node(f"{person.name}-1", options)
+    second = stage.begin_node(f"{person.name}-2", options, invitation=first.run("node", "invite")["invitation"])
+    first.run("user", "add", person.name, text=PASSWORD + "\n")
+    proxy.lead_to(first)
+    administer(person, "/ui/import")
+    person.see("Import users")
+    upload_csv(person, "username\r\n" + "x" * (1 << 20))
+    expect(person.page.locator("#file")).to_have_attribute("aria-invalid", "true")
+    upload_csv(person, f"username,password,admin\r\neva,{PASSWORD},yes\r\n")
+    expect(person.page.locator("#new-users")).to_have_text("1")
+    # When this write has replicated, so have all earlier ones.
+    first.run("group", "add", "crew", "--wait", "all")
+    proxy.lead_to(second)
+    person.press("Start the import")
+    person.see("Import complete")
+    eva = second.run("user", "show", "eva")
+    assert eva["has_password"] and eva["groups"] == [], "the console grants no role"
