@@ -11,6 +11,8 @@ use crate::time::Wall;
 
 /// The scheme of the `Authorization` header.
 pub const SCHEME: &str = "Symbolon-Operator";
+/// The header with the signature of [`Request::preflight`].
+pub const PREFLIGHT_HEADER: &str = "symbolon-preflight";
 /// A request is good for this long before and after it was signed.
 pub const WINDOW_MS: u64 = 30_000;
 
@@ -30,6 +32,14 @@ pub struct Request<'a> {
     pub target: &'a str,
     /// The whole body.
     pub body: &'a [u8],
+}
+
+impl<'a> Request<'a> {
+    /// What the operator also signs for a route that accepts large bodies, so that the node can authenticate the
+    /// request before it buffers the body. No route has this method, so the signature authorizes nothing else.
+    pub fn preflight(node: [u8; 16], target: &'a str) -> Request<'a> {
+        Request { node, method: "PREFLIGHT", target, body: &[] }
+    }
 }
 
 /// A proof that was verified.

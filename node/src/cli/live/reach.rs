@@ -249,7 +249,7 @@ impl RemoteNode {
         body: Option<(&str, Vec<u8>)>,
     ) -> Result<NodeResponse, String> {
         let (media_type, bytes) = body.map(|(media_type, bytes)| (Some(media_type), bytes)).unwrap_or_default();
-        let mut secret = None;
+        let (mut secret, mut preflight) = (None, None);
         let (header, value) = match &self.right {
             Right::Session(cookie) => ("cookie", cookie.clone()),
             Right::Token(header, origins) if origins.iter().any(|named| named == origin) => {
@@ -262,12 +262,18 @@ impl RemoteNode {
                 let proof = secrets.asks(Place { to: keys.node().0, path }, &bytes);
                 secret = proof.map(|proof| URL_SAFE_NO_PAD.encode(proof.header()));
                 let request = Request { node: keys.node().0, method, target: path, body: &bytes };
-                let nonce = *crypto::production().bytes::<16>();
-                ("authorization", operator::sign(&request, keys.signer(), now(), nonce).into())
+                let sign = |request: &Request<'_>| {
+                    operator::sign(request, keys.signer(), now(), *crypto::production().bytes::<16>())
+                };
+                if path.starts_with(symbolon_api::configuration::PATH) && !bytes.is_empty() {
+                    preflight = Some(sign(&Request::preflight(keys.node().0, path)));
+                }
+                ("authorization", sign(&request).into())
             }
         };
         let mut right = vec![(header, value.as_str())];
         right.extend(secret.as_deref().map(|secret| (SECRET_HEADER, secret)));
+        right.extend(preflight.as_deref().map(|preflight| (operator::PREFLIGHT_HEADER, preflight)));
         right.extend(media_type.map(|media_type| ("content-type", media_type)));
         self.client.send_bytes(origin, (method, path), &right, bytes).await
     }

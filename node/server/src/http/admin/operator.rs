@@ -12,7 +12,7 @@ use hyper::header::AUTHORIZATION;
 use sha2::{Digest, Sha256};
 use symbolon_api::configuration;
 use symbolon_core::link::Place;
-use symbolon_core::login::operator::{self, OperatorProof, SCHEME, WINDOW_MS};
+use symbolon_core::login::operator::{self, OperatorProof, PREFLIGHT_HEADER, SCHEME, WINDOW_MS};
 use symbolon_core::time::Wall;
 
 use super::{import, import_batches, settings};
@@ -82,24 +82,30 @@ fn prove_secret(app: &App, headers: &HeaderMap, place: Place<'_>, body: &[u8]) -
 
 async fn judge(app: &App, header: &str, request: Request) -> Result<Request, ApiError> {
     let (mut parts, body) = request.into_parts();
-    let limit = match parts.uri.path() {
-        path if path.starts_with(settings::PATH) => settings::MAX_BODY_BYTES,
-        path if path.starts_with(import::PATH) => import_batches::MAX_BODY_BYTES,
-        path if path.starts_with(configuration::PATH) => configuration::MAX_BODY_BYTES,
+    let target = parts.uri.path_and_query().map_or("", |target| target.as_str());
+    let preflight = parts.headers.get(PREFLIGHT_HEADER).and_then(|value| value.to_str().ok());
+    let node = app.handle.view().identity.node;
+    let limit = match (parts.uri.path(), preflight) {
+        (path, _) if path.starts_with(settings::PATH) => settings::MAX_BODY_BYTES,
+        (path, _) if path.starts_with(import::PATH) => import_batches::MAX_BODY_BYTES,
+        (path, Some(preflight)) if path.starts_with(configuration::PATH) => {
+            app.proofs.take(verify(app, preflight, &operator::Request::preflight(node.0, target))?, app.now())?;
+            configuration::MAX_BODY_BYTES
+        }
         _ => MAX_JSON_BYTES,
     };
     let bytes = read::body(body, limit).await?;
-    let view = app.handle.view();
-    let node = view.identity.node;
-    let key = view.nodes.get(&node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));
-    let key = key.ok_or_else(|| ApiError::new(503, "unavailable", JUST_BEGUN).retry())?;
-    let target = parts.uri.path_and_query().map_or("", |target| target.as_str());
     let signed = operator::Request { node: node.0, method: parts.method.as_str(), target, body: &bytes };
-    let now = app.now();
-    let proof =
-        operator::verify(header, &signed, &*key, now).map_err(|why| ApiError::new(401, "not_the_operator", why))?;
+    let proof = verify(app, header, &signed)?;
     prove_secret(app, &parts.headers, Place { to: node.0, path: target }, &bytes)?;
-    app.proofs.take(proof, now)?;
+    app.proofs.take(proof, app.now())?;
     parts.extensions.insert(Operator);
     Ok(Request::from_parts(parts, Body::from(bytes)))
+}
+
+fn verify(app: &App, header: &str, signed: &operator::Request<'_>) -> Result<OperatorProof, ApiError> {
+    let view = app.handle.view();
+    let key = view.nodes.get(&view.identity.node).and_then(|own| app.crypto.ecdsa.verifying_key(&own.gossip_key));
+    let key = key.ok_or_else(|| ApiError::new(503, "unavailable", JUST_BEGUN).retry())?;
+    operator::verify(header, signed, &*key, app.now()).map_err(|why| ApiError::new(401, "not_the_operator", why))
 }
