@@ -4,6 +4,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
+use symbolon_core::login::operator::{PREFLIGHT_HEADER, SCHEME};
+use symbolon_server::net::client::Client;
+use symbolon_server::pki::tls::Trust;
 
 use crate::common::at;
 use crate::common::solo::Solo;
@@ -100,6 +103,23 @@ impl Pipeline {
         self.write("empty/README.md", "");
         self.run(token, "apply empty --name main --yes", 2);
     }
+
+    /// The node reads a large body only from a caller who has already authenticated.
+    fn check_large_requests(&self) {
+        let text = (0..1000).map(|number| format!("[groups.g{number}]\ndescription = '{SECRET}{SECRET}'\n"));
+        self.write("large/groups.toml", &text.collect::<String>());
+        let dir = at(self.dir.path(), "large");
+        assert_eq!(self.solo.runs(&["apply", &dir, "--name", "large", "--plan"], "").status.code(), Some(4));
+        let client = Client::trusting(Trust::Anybody, None).expect("it needs no file");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        let (forged, body) = (format!("{SCHEME} AAAA"), json!("x".repeat(64 << 10)));
+        let headers = [("authorization", forged.as_str()), (PREFLIGHT_HEADER, forged.as_str())];
+        for (headers, status) in [(&headers[..1], 413), (&headers[..], 401)] {
+            let body = Some(&body).filter(|_| status == 413);
+            let response = client.send(&self.url, ("POST", "/api/admin/configuration/plan"), headers, body);
+            assert_eq!(runtime.block_on(response).expect("a response").status, status);
+        }
+    }
 }
 
 fn exported(dir: &Path) -> String {
@@ -117,6 +137,7 @@ fn pipeline_plans_applies_exports_and_reverts() {
     let limited = pipeline.token(&["limited", "--role", "admin"]);
     let reader = pipeline.token(&["review", "--role", "read-only"]);
     pipeline.check_invalid_files(&writer);
+    pipeline.check_large_requests();
 
     pipeline.write("git/users.toml", &format!("\u{feff}{}", USERS.replace('\n', "\r\n")));
     pipeline.write("git/apps/wiki.toml", WIKI);
