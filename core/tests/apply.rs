@@ -227,6 +227,28 @@ fn files_change_their_own_denials_and_secret() {
 }
 
 #[test]
+fn denial_is_written_with_the_user_who_gains_access() {
+    let user = json!({ "groups": ["staff"], apply::DENIED_AT: ["wiki"] });
+    for name in ["eve", "bob"] {
+        let (mut world, mut files) = (applied(), with_wiki("denied", json!([name])));
+        files["app/wiki"]["client_name"] = json!("Wiki");
+        files[format!("user/{name}")] = user.clone();
+        let mut interrupted = steps(&plan(&world, &files, ""), &files, "");
+        interrupted.steps.retain(|(object, _)| object.kind == ObjectKind::User);
+        make(&mut world, &interrupted);
+        assert!(world.view.is_member(name, "staff") && world.view.may_use(name, "wiki").is_err(), "{name}");
+        apply(&mut world, &files, "");
+        files["app/wiki"]["denied"] = json!([]);
+        files[format!("user/{name}")] = json!({ "groups": ["staff"] });
+        apply(&mut world, &files, "");
+        assert_eq!(world.view.may_use(name, "wiki"), Ok(()), "{name}");
+    }
+    let mut world = applied();
+    apply(&mut world, &json!({ "user/eve": user }), "other");
+    assert_eq!(world.view.may_use("eve", "wiki"), Ok(()), "another configuration owns the app");
+}
+
+#[test]
 fn export_matches_for_any_configuration_and_differences_need_adoption() {
     let mut world = applied();
     make(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });

@@ -208,13 +208,18 @@ fn set_denials(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
         let sub = draft.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
         let denied = wanted.contains(user);
         if denied || draft.may_lift(AppDenial::COLLECTION, &AppDenial::id(sub, draft.key)) {
-            let by = format!("configuration {}", draft.run.configuration);
-            draft.decide(&SetDenial { user: user.clone(), client: draft.key.to_owned(), denied, by })?;
+            let app = draft.key;
+            set_denial(draft, user, app, denied)?;
         } else {
             draft.note("denied", user);
         }
     }
     Ok(())
+}
+
+pub(super) fn set_denial(draft: &mut Draft<'_>, user: &str, app: &str, denied: bool) -> Drafted {
+    let by = format!("configuration {}", draft.run.configuration);
+    draft.decide(&SetDenial { user: user.to_owned(), client: app.to_owned(), denied, by })
 }
 
 /// Closes the app to all users, and removes the grant types with which it gets tokens without a user.

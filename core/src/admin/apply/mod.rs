@@ -23,7 +23,7 @@ pub use plan::plan;
 use super::SectionUpdate;
 use crate::ask::{Actor, Context, Decided, Decision, Details, Refusal};
 use crate::fault::Invalid;
-use crate::state::{ObjectKind, Permission, View};
+use crate::state::{ObjectKind, Ownership, Permission, View};
 
 /// The most objects in one configuration.
 pub const MAX_OBJECTS: usize = 50_000;
@@ -33,6 +33,10 @@ pub const MAX_BATCH_STEPS: usize = 100;
 pub const MAX_PROBLEMS: usize = 100;
 /// The longest name of a configuration, in bytes.
 const MAX_NAME_BYTES: usize = 64;
+
+/// A field of a user that lists the apps whose `denied` names the user. The user's step writes these denials, so that
+/// the user has no access while the apps' steps are pending, or if the run is interrupted before them.
+pub const DENIED_AT: &str = "denied_at";
 
 /// The fields of an object, as the files state them.
 pub type Fields = Map<String, Json>;
@@ -186,6 +190,11 @@ impl Run {
         let problem =
             format!("must be 1 to {MAX_NAME_BYTES} lowercase letters, digits, hyphens, underscores or periods");
         Err(Invalid::new("name", problem))
+    }
+
+    /// Whether the run takes over an object that has these other owners.
+    fn adopts(&self, owners: &BTreeMap<String, Ownership>) -> bool {
+        self.adopt && (owners.is_empty() || self.overwrite)
     }
 
     /// Whether the caller can apply a plan. A read-only token plans on behalf of another caller.

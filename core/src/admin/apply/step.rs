@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 
-use super::draft::{Draft, Drafted, patch};
+use super::draft::{Draft, Drafted, patch, without};
 use super::objects::{self, describe, identity};
-use super::{Action, FieldChange, Fields, Object, Run, Step, apps, settings, users};
+use super::{Action, DENIED_AT, FieldChange, Fields, Object, Run, Step, apps, settings, users};
 use crate::admin::token_guard::permission_for;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, EditGroup, PutPlain, RemovePlain};
 use crate::ask::{Actor, Change, Context, Refusal};
@@ -45,12 +45,17 @@ pub(super) fn compute(
         new_secrets: Vec::new(),
         notes: Vec::new(),
     };
-    let (action, changes) = match &object.fields {
+    let fields =
+        object.fields.as_ref().map(|it| without(it, if kind == ObjectKind::User { &[DENIED_AT] } else { &[] }));
+    let (action, mut changes) = match &fields {
         Some(fields) if identity.is_some() => draft.update(fields, &owners)?,
         Some(fields) => draft.create(fields)?,
         None if own.is_some() => draft.remove(&owners)?,
         None => NOTHING,
     };
+    if kind == ObjectKind::User && (action == Action::Create || !changes.is_empty()) {
+        changes.extend(users::deny_in_advance(&mut draft)?);
+    }
     draft.check_lockout()?;
     draft.check_token(action)?;
     let shown: Vec<Json> = changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
@@ -99,7 +104,7 @@ impl Draft<'_> {
             self.store_record()?;
             return Ok((if changes.is_empty() { Action::Record } else { Action::Update }, changes));
         }
-        if self.run.adopt && (owners.is_empty() || self.run.overwrite) {
+        if self.run.adopts(owners) {
             self.take_ownership()?;
             return Ok((Action::Adopt, changes));
         }

@@ -3,10 +3,11 @@
 use serde_json::{Value as Json, json};
 
 use super::draft::{Draft, Drafted, Names, names, patch, without};
-use super::{Fields, Object};
+use super::objects::identity;
+use super::{DENIED_AT, FieldChange, Fields, Object, apps};
 use crate::admin::{AddUser, EditUser, Password, SetDisabled, SetMembership};
 use crate::fault::Invalid;
-use crate::state::{Group, ObjectKind, status};
+use crate::state::{AppDenial, Group, Member, ObjectKind, status};
 
 /// Whether creating the object requires the node to hash a password.
 pub(super) fn has_password(object: &Object) -> bool {
@@ -61,6 +62,28 @@ fn set_groups(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
         draft.decide(&SetMembership { user, group: group.clone(), belongs })?;
     }
     Ok(())
+}
+
+/// Writes the user's missing denials at the existing apps that the run may change. A new app gets them when it is
+/// created.
+pub(super) fn deny_in_advance(draft: &mut Draft<'_>) -> Drafted<Option<FieldChange>> {
+    let (object, run, user) = (draft.object, draft.run, draft.key);
+    let (Some(fields), Some(sub)) = (&object.fields, draft.state.user(user).map(|user| user.sub)) else {
+        return Ok(None);
+    };
+    let mut missing = names(fields, DENIED_AT)?;
+    missing.retain(|app| {
+        let owners =
+            identity(&draft.state, ObjectKind::App, app).map(|it| draft.state.owners(ObjectKind::App, app, &it));
+        owners.is_some_and(|owners| owners.contains_key(&run.configuration) || run.adopts(&owners))
+            && draft.state.value(AppDenial::COLLECTION, &AppDenial::id(sub, app)).is_none()
+    });
+    missing.iter().try_for_each(|app| apps::set_denial(draft, user, app, true))?;
+    Ok((!missing.is_empty()).then(|| FieldChange {
+        field: DENIED_AT.to_owned(),
+        from: Json::Null,
+        to: json!(missing),
+    }))
 }
 
 pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> Drafted {

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
 use symbolon_api::configuration::{ConfigurationObject, MAX_BODY_BYTES};
-use symbolon_core::admin::apply::{MAX_OBJECTS, MAX_PROBLEMS, Run};
+use symbolon_core::admin::apply::{DENIED_AT, MAX_OBJECTS, MAX_PROBLEMS, Run};
 use symbolon_core::config::Policies;
-use symbolon_core::state::{Client, Group, Profile, Scope, SectionName, schema_of};
+use symbolon_core::state::{Client, Group, Profile, Scope, SectionName, name, schema_of};
 use symbolon_server::config::decode_text;
 use symbolon_server::settings;
 use toml::Spanned;
@@ -94,7 +94,7 @@ pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Resu
     let (configuration, seen, errors) = Default::default();
     let mut reader = Reader { secrets, configuration, name: None, seen, keys: known_keys(), errors };
     paths.iter().for_each(|path| reader.read_file(path));
-    let Reader { configuration, name: stated, errors, .. } = reader;
+    let Reader { mut configuration, name: stated, errors, .. } = reader;
     if !errors.is_empty() {
         return Err(Failure::Usage(errors.join("\n")));
     }
@@ -115,7 +115,25 @@ pub(super) fn read(dir: &Path, name: Option<&str>, secrets: &SecretArgs) -> Resu
         }
     };
     Run::check_name(&name).map_err(|invalid| Failure::Usage(format!("--{invalid}")))?;
+    copy_denials(&mut configuration.objects);
     Ok(Configuration { name, ..configuration })
+}
+
+/// Lists in each user the apps that deny them access. The node receives the steps in batches, so a user's step cannot
+/// read the apps' entries.
+fn copy_denials(objects: &mut [ConfigurationObject]) {
+    let mut denials = BTreeMap::<String, Vec<String>>::new();
+    for app in objects.iter().filter(|object| object.kind == "app") {
+        let denied = app.fields.as_ref().and_then(|fields| fields.get("denied")?.as_array());
+        for user in denied.into_iter().flatten().filter_map(Value::as_str) {
+            denials.entry(name::form(user)).or_default().push(app.name.clone());
+        }
+    }
+    for user in objects.iter_mut().filter(|object| object.kind == "user") {
+        if let (Some(apps), Some(fields)) = (denials.remove(&name::form(&user.name)), &mut user.fields) {
+            fields.insert(DENIED_AT.to_owned(), json!(apps));
+        }
+    }
 }
 
 pub(super) fn too_large(dir: &Path) -> Failure {
