@@ -5,8 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use symbolon_core::login::operator::{PREFLIGHT_HEADER, SCHEME};
-use symbolon_server::net::client::Client;
-use symbolon_server::pki::tls::Trust;
+use symbolon_server::net::client::{Client, Trust};
 
 use crate::common::at;
 use crate::common::solo::Solo;
