@@ -206,6 +206,28 @@ fn changes_of_administrators_stay_unless_overwritten() {
 }
 
 #[test]
+fn renamed_objects_stay_deleted_unless_the_files_deleted_them() {
+    let listing = |user: &str, group: &str| json!({ format!("user/{user}"): {}, format!("group/{group}"): {} });
+    for by_administrator in [true, false] {
+        let (mut world, renamed) = (World::new(), listing("lovelace", "crew"));
+        apply(&mut world, &listing("ada", "staff"), "");
+        make(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
+        make(&mut world, &RenameGroup { group: "staff".into(), name: "crew".into() });
+        apply(&mut world, &renamed, "");
+        if by_administrator {
+            make(&mut world, &DeleteUser { name: "ada".into() });
+            make(&mut world, &DeleteGroup { name: "staff".into() });
+            assert_eq!(apply(&mut world, &renamed, ""), ["deleted", "deleted"]);
+            assert!(world.view.user("lovelace").is_none() && world.view.get::<Group>("crew").is_none());
+        } else {
+            apply(&mut world, &json!({}), "delete");
+        }
+        assert!(apply(&mut world, &renamed, if by_administrator { "overwrite" } else { "" }).is_empty());
+        assert!(world.view.user("lovelace").is_some() && world.view.get::<Group>("crew").is_some());
+    }
+}
+
+#[test]
 fn administrator_can_take_over_a_disabling() {
     let mut world = applied();
     apply(&mut world, &with(json!({ "app/wiki": null, "user/ada": null })), "");

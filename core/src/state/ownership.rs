@@ -48,6 +48,9 @@ pub struct Ownership {
     /// The secrets that the configuration set, each as `KEY:HASH`.
     #[n(4)]
     pub secrets: BTreeSet<String>,
+    /// The name by which the files list a renamed user or group, if that is not its key.
+    #[n(5)]
+    pub listed_as: Option<String>,
 }
 
 /// Marks the write that immediately precedes it as a configuration's. Any later or concurrent write to the same cell
@@ -96,6 +99,7 @@ impl Ownership {
         self.granted.extend(other.granted);
         self.withdrawn.extend(other.withdrawn);
         self.secrets.extend(other.secrets);
+        self.listed_as = self.listed_as.max(other.listed_as);
         self
     }
 }

@@ -15,6 +15,11 @@ pub(super) fn key(state: &View, kind: ObjectKind, typed: &str) -> String {
     }
 }
 
+/// The key that a new object with this name would get.
+pub(super) fn new_key(kind: ObjectKind, typed: &str) -> String {
+    if kind == ObjectKind::User { name::form(typed) } else { typed.to_owned() }
+}
+
 /// The identity of an object; `None` if it does not exist. Groups and scopes have an empty one, and creating them
 /// removes the ownership records for their name instead.
 pub(super) fn identity(state: &View, kind: ObjectKind, key: &str) -> Option<String> {

@@ -19,6 +19,10 @@ type Owners = BTreeMap<String, Ownership>;
 type Effect = (Action, Vec<FieldChange>);
 
 const NOTHING: Effect = (Action::None, Vec::new());
+/// The identity in the second record of a renamed object, which is stored under the name that the files use. Deleting
+/// the object frees that name, and the record then keeps the files from creating the object again. No object has this
+/// identity, so the record confers no ownership.
+const LISTED_NAME: &str = "listed name";
 
 /// Returns the step, the state after it, and its changes.
 pub(super) fn compute(
@@ -92,6 +96,8 @@ impl Draft<'_> {
     fn update(&mut self, fields: &Fields, owners: &Owners) -> Drafted<Effect> {
         let before = describe(&self.state, self.object.kind, self.key).unwrap_or_default();
         let recorded = self.record.clone();
+        self.record.listed_as =
+            Some(objects::new_key(self.object.kind, &self.object.name)).filter(|it| it != self.key);
         self.set_fields(fields, Some(&before))?;
         let changes = self.changes_since(&before);
         if changes.is_empty() {
@@ -193,9 +199,21 @@ impl Draft<'_> {
         self.store_record()
     }
 
-    /// Writes the ownership record, or removes it if the object no longer exists.
+    /// Writes the ownership records, or removes them if the object no longer exists.
     fn store_record(&mut self) -> Drafted {
-        self.write(match identity(&self.state, self.object.kind, self.key) {
+        let (kind, run, before) = (self.object.kind, self.run, self.on.state);
+        let identity = identity(&self.state, kind, self.key);
+        let id_of = |name: &str| Ownership::id(kind, name, &run.configuration);
+        let former = before.get::<Ownership>(&self.record_id()).and_then(|it| it.listed_as.as_deref()).map(id_of);
+        let former = former.filter(|id| before.get::<Ownership>(id).is_some_and(|it| it.identity == LISTED_NAME));
+        let listed = self.record.listed_as.as_deref().filter(|_| identity.is_some()).map(id_of);
+        if let Some(id) = former.filter(|id| Some(id) != listed.as_ref()) {
+            self.write(Change::remove::<Ownership>(&id))?;
+        }
+        if let Some(id) = listed {
+            self.write(Change::put(id, &Ownership { identity: LISTED_NAME.to_owned(), ..Ownership::default() })?)?;
+        }
+        self.write(match identity {
             Some(identity) => Change::put(self.record_id(), &Ownership { identity, ..self.record.clone() })?,
             None => Change::remove::<Ownership>(&self.record_id()),
         })
