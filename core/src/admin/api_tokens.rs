@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::state::{
-    ApiToken, Capability, CellId, DataKey, MAX_TOKEN_OWNERS, Subject, TokenAccess, TokenDenial, TokenGrant,
+    Activity, ApiToken, Capability, CellId, DataKey, MAX_TOKEN_OWNERS, Subject, TokenAccess, TokenDenial, TokenGrant,
     TokenOwner, TokenRole, TokenStatus, View, status,
 };
 use crate::time::Wall;
@@ -325,7 +325,7 @@ impl Decision for AuthenticateApiToken {
 
     fn judge(&self, on: &Context<'_>) -> Decided<TokenAccess, ApiTokenFault> {
         let state = on.state;
-        if !state.is_caught_up || state.is_recovering() {
+        if !state.may(Activity::Validate) {
             return Err(ApiTokenFault::NotReady.into());
         }
         let id = api_token_id(&self.token).ok_or(ApiTokenFault::Unknown)?;

@@ -13,8 +13,8 @@ use crate::ask::{Actor, Attested, Change, Context, Decided, Decision, Details, I
 use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION};
 use crate::fault::Invalid;
 use crate::state::{
-    Capability, CellId, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse, Member, Membership,
-    Profile, Subject, UserInvitation, View, name, status,
+    Activity, Capability, CellId, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse, Member,
+    Membership, Profile, Subject, UserInvitation, View, name, status,
 };
 use crate::time::Wall;
 
@@ -224,7 +224,7 @@ impl Decision for RevokeInvitation {
 /// The invitation with this secret and its ID, if it can be used now.
 fn open<'a>(on: &Context<'a>, secret: &str) -> Result<(String, &'a UserInvitation), Stop<InvitationFault>> {
     let state = on.state;
-    if !state.is_caught_up {
+    if !state.may(Activity::Validate) {
         return Err(InvitationFault::NotReady.into());
     }
     let Some((id, invitation)) = state.find_invitation(secret) else {

@@ -14,7 +14,7 @@ use zeroize::Zeroizing;
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::known_standing;
 use crate::mutants::{self, Mutant};
-use crate::state::{AppPassword, AppProtocol, Capability, Client, DenialReason, Sub, View};
+use crate::state::{Activity, AppPassword, AppProtocol, Capability, Client, DenialReason, Sub, View};
 use crate::time::Wall;
 
 const PREFIX: &[u8] = b"symb";
@@ -140,7 +140,7 @@ impl View {
         password: &str,
         now: Wall,
     ) -> Result<Arc<str>, AppPasswordDenial> {
-        if !self.is_caught_up || self.is_recovering() {
+        if !self.may(Activity::Validate) {
             return Err(AppPasswordDenial::NotReady);
         }
         let letters = Letters::parse(password).ok_or(AppPasswordDenial::Wrong)?;

@@ -15,7 +15,7 @@ use super::upstream::{self, UpstreamFault, Vouched};
 use crate::ask::{Attested, Change, Context, Decided, Decision, Inquiry, Outcome, Question, Stop, Work};
 use crate::config::{KERBEROS_REPLAY_TTL, MAX_PRINCIPAL_BYTES, Upstream};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, View};
+use crate::state::{Activity, Capability, View};
 
 /// Signs in the directory user whose ticket the acceptor has verified.
 #[derive(Debug)]
@@ -85,7 +85,7 @@ impl Decision for LogInWithKerberos {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Passed, KerberosFault> {
         // A node that is catching up may not know yet that the authenticator was used.
-        if !on.state.readiness.is_ready() || !on.state.is_caught_up {
+        if !on.state.may(Activity::Issue(on.now)) {
             return Err(KerberosFault::NotReady.into());
         }
         let directory = on.state.kerberos_directory().ok_or(KerberosFault::Off)?;

@@ -25,7 +25,7 @@ use super::webauthn::Answer;
 use crate::ask::{Actor, Change, Context, Decided, Decision, Refusal, Stop};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{Credential, DataKey, KnownCutoffs, Names, Profile, Sub, Subject, View};
+use crate::state::{Activity, Credential, DataKey, KnownCutoffs, Names, Profile, Sub, Subject, View};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon way in by a link v1";
@@ -268,7 +268,7 @@ impl Letter {
 
     fn read_as(on: &Context<'_>, label: &[u8], link: &str) -> Result<Letter, Stop<LinkFault>> {
         let view = on.state;
-        if !view.is_caught_up {
+        if !view.may(Activity::Validate) {
             return Err(LinkFault::NotReady.into());
         }
         let letter: Letter = sealed::show_value(on, label, link).map_err(|flaw| match flaw {

@@ -14,7 +14,7 @@ use crate::ask::{Change, Context, Decided, Decision, Details, Stop};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::name::{email_address, is_invisible, spelled};
-use crate::state::{DataKey, EmailChange, Member, Profile, Sub, Subject, User, View};
+use crate::state::{Activity, DataKey, EmailChange, Member, Profile, Sub, Subject, User, View};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon email change v1";
@@ -208,7 +208,7 @@ impl Decision for CancelEmailChange {
 /// Decrypts a link, and validates it against its user's pending request.
 fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Stop<EmailLinkFault>> {
     let view = on.state;
-    if !view.is_caught_up {
+    if !view.may(Activity::Validate) {
         return Err(EmailLinkFault::NotReady.into());
     }
     let content: Content = sealed::show_value(on, LABEL, link).map_err(|fault| match fault {

@@ -15,7 +15,7 @@ use super::second::{self, Halfway, used};
 use super::session::amr;
 use super::webauthn::{Answer, RelyingParty};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
-use crate::state::{DataKey, Passkey, View};
+use crate::state::{Activity, DataKey, Passkey, View};
 use crate::time::Wall;
 
 /// A challenge may be answered for this long.
@@ -193,7 +193,7 @@ impl Decision for LogInWithPasskey {
 impl LogInWithPasskey {
     fn log_in(&self, on: &Context<'_>) -> Decided<LoggedIn, LoginFault> {
         let refused = LoginFault::Passkey;
-        if !on.state.is_caught_up {
+        if !on.state.may(Activity::Validate) {
             return Err(LoginFault::NotReady.into());
         }
         let answered = answered(on, Ceremony::SignIn, self.browser.as_bytes(), &self.answer)?;

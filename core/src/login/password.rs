@@ -13,7 +13,7 @@ use crate::ask::{Attested, Change, Context, Decided, Decision, Inquiry, Stop, Wo
 use crate::config::Upstream;
 use crate::mutants::{self, Mutant};
 use crate::state::name::form;
-use crate::state::{Credential, DataKey, ImportedPassword, Namespace, Sub, View};
+use crate::state::{Activity, Credential, DataKey, ImportedPassword, Namespace, Sub, View};
 
 /// The hash that is checked when there is no such user, so that the attempt takes as long as for a real user: Argon2id
 /// with the parameters of real hashes.
@@ -128,7 +128,7 @@ impl LogIn {
     /// Replaces the foreign hash of a password that has just been verified. The credential is not written, so this is
     /// not a new password.
     fn upgrade(&self, on: &Context<'_>, name: &str, sub: Sub) -> Result<Vec<Change>, Stop<LoginFault>> {
-        let Some(foreign) = on.state.foreign_password(name).filter(|_| on.state.readiness.is_ready()) else {
+        let Some(foreign) = on.state.foreign_password(name).filter(|_| on.state.may(Activity::Issue(on.now))) else {
             return Ok(Vec::new());
         };
         let work = || Stop::Work(Work::HashPassword { password: self.password.clone() });

@@ -13,7 +13,7 @@ use super::totp;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject, TotpKey};
+use crate::state::{Activity, DataKey, EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject, TotpKey};
 use crate::time::Wall;
 
 /// The second factor has to follow the first one within this time.
@@ -162,7 +162,7 @@ pub(super) fn unseal<T>(on: &Context<'_>, label: &[u8], ticket: &str) -> Result<
 where
     T: for<'b> Decode<'b, ()>,
 {
-    if !on.state.is_caught_up {
+    if !on.state.may(Activity::Validate) {
         return Err(LoginFault::NotReady.into());
     }
     sealed::show_value(on, label, ticket).map_err(|flaw| match flaw {
@@ -173,8 +173,9 @@ where
 
 /// Opens a session for somebody who has presented enough factors.
 pub(super) fn open(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Result<LoggedIn, LoginFault> {
-    let opened =
-        Some(on.state).filter(|state| state.readiness.is_ready()).and_then(|_| session::seal(on, user, sub, amr));
+    let opened = Some(on.state)
+        .filter(|state| state.may(Activity::Issue(on.now)))
+        .and_then(|_| session::seal(on, user, sub, amr));
     opened.map(|(cookie, session)| LoggedIn { cookie, session }).ok_or(LoginFault::NotReady)
 }
 

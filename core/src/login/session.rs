@@ -12,7 +12,9 @@ use crate::ask::{Context, Outcome, Question};
 use crate::codec;
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, DenialReason, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKey, WrappingKeyId};
+use crate::state::{
+    Activity, DataKey, DenialReason, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKey, WrappingKeyId,
+};
 use crate::time::Wall;
 
 /// The cookie's name over plain HTTP.
@@ -258,7 +260,7 @@ impl OpenSession {
     /// If the cluster has no such wrapping key, the cookie is refused at once, so that garbage causes no question to peers.
     pub(super) fn open_without_policy(&self, on: &Context<'_>) -> Outcome<Result<Session, SessionFault>> {
         let void = |why| Outcome::answer(Err(SessionFault::Void(why)));
-        if !on.state.is_caught_up && !mutants::on(Mutant::AnswersBehind) {
+        if !on.state.may(Activity::Validate) {
             return Outcome::answer(Err(SessionFault::NotYet));
         }
         let Some(sealed) = Cookie::parse(&self.cookie) else { return void("the session cookie is malformed") };

@@ -17,7 +17,8 @@ use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::state::name::{form, new_login_name};
 use crate::state::{
-    Collection, Credential, DataKey, Member, Membership, Origin, Profile, Sub, UpstreamIdentity, View, status,
+    Activity, Collection, Credential, DataKey, Member, Membership, Origin, Profile, Sub, UpstreamIdentity, View,
+    status,
 };
 use crate::time::Wall;
 
@@ -139,7 +140,7 @@ pub(super) fn let_in(
     on: &Context<'_>,
     first: &str,
 ) -> Decided<Passed, UpstreamFault> {
-    if !on.state.readiness.is_ready() {
+    if !on.state.may(Activity::Issue(on.now)) {
         return Err(UpstreamFault::NotReady.into());
     }
     if !who.is_allowed(upstream) {

@@ -16,7 +16,7 @@ use super::{
 use super::{keycloak, pairwise};
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{AppProtocol, Client, DataKey, Namespace, View};
+use crate::state::{Activity, AppProtocol, Client, DataKey, Namespace, View};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,8 +137,8 @@ impl Introspect {
         }
         let token = self.presentation.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
-        if !on.state.is_caught_up && !mutants::on(Mutant::AnswersBehind) {
-            let error = "this node is still starting and has not yet synced token revocations";
+        if !on.state.may(Activity::Validate) {
+            let error = "this node is not ready";
             return Err(OAuthError::temporarily_unavailable(error).into());
         }
         let told = |told| Ok(Outcome::answer(Ok(told)));

@@ -14,7 +14,7 @@ use super::mcp::authenticate_for_tokens;
 use super::sealed::Unsealed;
 use super::{AccessTokenClaims, Confirmation, OAuthError, Presentation, UnsignedJwt, jwt};
 use crate::ask::{Context, Decided, Decision, Details};
-use crate::state::{Client, JwsSigner, Signer, View};
+use crate::state::{Activity, Client, JwsSigner, Signer, View};
 use crate::time::Now;
 
 /// The path below the issuer.
@@ -168,11 +168,8 @@ fn unsupported() -> OAuthError {
 /// The key that signs tokens on this node. There is none while the node is not ready, and from the instant that its
 /// clock jumps.
 pub(super) fn signer(view: &View, now: Now) -> Result<&Signer, OAuthError> {
-    if !view.readiness.is_ready() {
+    if !view.may(Activity::Issue(now)) {
         return Err(OAuthError::temporarily_unavailable("this node is not ready"));
-    }
-    if !view.trusts(now) {
-        return Err(OAuthError::temporarily_unavailable("this node's clock has jumped: try again later"));
     }
     view.signer.as_ref().ok_or_else(|| OAuthError::temporarily_unavailable("this node has no active signing key yet"))
 }

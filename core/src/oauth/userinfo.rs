@@ -11,7 +11,7 @@ use super::person::{Gone, person};
 use super::verify::{Flaw, Proof, VerifiedToken, verify};
 use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, chosen, signer_for};
 use crate::ask::{Context, Decided, Decision, Stop};
-use crate::state::{Client, DataKey};
+use crate::state::{Activity, Client, DataKey};
 
 /// `GET /userinfo` with an access token.
 pub struct UserInfo {
@@ -108,7 +108,7 @@ impl Decision for UserInfo {
 
     fn judge(&self, on: &Context<'_>) -> Decided<UserInfoReply, BearerError> {
         let invalid = BearerError::InvalidToken;
-        if !on.state.is_caught_up {
+        if !on.state.may(Activity::Validate) {
             return Err(BearerError::NotYet.into());
         }
         let claims = match verify(on.state, &self.token, on.now.wall, &self.proof) {

@@ -10,7 +10,7 @@ use crate::ask::{Context, Outcome, Question, Stop};
 use crate::login::{AppPasswordDenial, SiteBinding, SiteSession, SiteSessionFault, name_in_trail};
 use crate::mutants::{self, Mutant};
 use crate::oauth::site_sign_in_url;
-use crate::state::{AppProtocol, Client, DataKey, SiteFault, SiteOrigin};
+use crate::state::{Activity, AppProtocol, Client, DataKey, SiteFault, SiteOrigin};
 
 /// [`check`] as a question, for the rare request that needs data from peers.
 #[derive(Debug)]
@@ -195,7 +195,7 @@ pub(super) fn site_of_app<'a>(
 
 /// The forwarded origin, if this node is up to date.
 pub(super) fn current_site(on: &Context<'_>, request: &ProxyRequest<'_>) -> Result<SiteOrigin, CheckResult> {
-    if !on.state.is_caught_up || on.state.is_recovering() {
+    if !on.state.may(Activity::Validate) {
         return Err(CheckResult::Unavailable);
     }
     request.site().ok_or(CheckResult::BadRequest)

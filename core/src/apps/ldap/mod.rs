@@ -29,7 +29,7 @@ pub use self::index::LdapIndex;
 pub use self::search::{PageRequest, Scope, Search, SearchRequest, Step};
 pub use self::tree::Tree;
 use crate::ask::{Change, Context, Refusal};
-use crate::state::{Client, View};
+use crate::state::{Activity, Client, View};
 use crate::time::Now;
 
 /// The OID of the StartTLS operation (RFC 4511, section 4.14).
@@ -123,9 +123,8 @@ impl LdapResult {
 ///
 /// # Errors
 /// [`LdapResult::UNAVAILABLE`].
-pub fn check_available(view: &View, now: Now) -> Result<(), LdapResult> {
-    let is_available = view.is_caught_up && view.readiness.reported().next().is_none() && view.trusts(now);
-    if is_available { Ok(()) } else { Err(LdapResult::UNAVAILABLE) }
+pub fn check_available(view: &View, _now: Now) -> Result<(), LdapResult> {
+    if view.may(Activity::Validate) { Ok(()) } else { Err(LdapResult::UNAVAILABLE) }
 }
 
 /// Normalizes and validates a new or edited app. See [`super::prepare`].

@@ -10,7 +10,7 @@ use crate::ask::{Change, Context, Outcome, Question};
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{self, Mutant};
 use crate::oauth::{Authorization, Authorize, Form, Handover};
-use crate::state::{AppLine, Consent, DenialReason, SamlCertificate, list_of, listed_until};
+use crate::state::{Activity, AppLine, Consent, DenialReason, SamlCertificate, list_of, listed_until};
 
 /// Continues the sign-in that [`super::AcceptRequest`] started.
 pub struct SignOn {
@@ -73,7 +73,7 @@ fn respond(response: UnsignedResponse) -> SignOnStep {
 impl SignOn {
     fn read(&self, on: &Context<'_>) -> Result<Outcome<SignOnStep>, Rejection> {
         let (view, app) = (on.state, self.app.as_str());
-        if !view.readiness.is_ready() || !view.trusts(on.now) {
+        if !view.may(Activity::Issue(on.now)) {
             return Ok(Outcome::answer(page(Authorization::NotNow("this node is not ready"))));
         }
         let handover = Handover::new(&self.query);

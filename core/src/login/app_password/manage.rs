@@ -10,7 +10,7 @@ use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::config::MAX_APP_PASSWORDS;
 use crate::fault::Invalid;
 use crate::login::{AccountFault, LoginFault, Session};
-use crate::state::{AppPassword, Capability, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View};
+use crate::state::{Activity, AppPassword, Capability, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View};
 use crate::time::Wall;
 
 /// The longest lifetime of an app password that expires.
@@ -136,7 +136,7 @@ impl Decision for CreateAppPassword {
 
     fn judge(&self, on: &Context<'_>) -> Decided<CreatedAppPassword, AccountFault> {
         let (state, now, Session { user, sub, .. }) = (on.state, on.now.wall, &self.session);
-        if !state.is_caught_up || state.is_recovering() {
+        if !state.may(Activity::Validate) {
             return Err(LoginFault::NotReady.into());
         }
         self.session.permit(on)?;

@@ -15,7 +15,7 @@ use crate::ask::{Attested, Change, Context, Known, Outcome, Question, Worked};
 use crate::config::Upstream;
 use crate::login::upstream::Vouched;
 use crate::mutants::{self, Mutant};
-use crate::state::{CellId, Credential, Member, Membership, Sub, UpstreamIdentity, View, status};
+use crate::state::{Activity, CellId, Credential, Member, Membership, Sub, UpstreamIdentity, View, status};
 use crate::time::Wall;
 
 /// The most users in one batch of a survey.
@@ -216,7 +216,7 @@ impl Question for RecheckUser {
     fn decide(&self, on: &Context<'_>) -> Outcome<Rechecked> {
         let state = on.state;
         // A node that is not ready may lack a revocation that another node has already made.
-        let directory = state.directory().filter(|_| state.readiness.is_ready() && state.is_caught_up);
+        let directory = state.directory().filter(|_| state.may(Activity::Issue(on.now)));
         let Some(account) = directory.and_then(|directory| Account::of(state, directory, &self.user)) else {
             return Outcome::answer(Rechecked::Unchanged);
         };

@@ -38,7 +38,7 @@ use super::{backchannel_logout, pairwise};
 use crate::ask::{ArbiterReply, ArbiterRequest, Change, Context, Outcome, Question, Stop, Work};
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, Client, DenialReason, EntryId, McpClientKind, View};
+use crate::state::{Activity, Capability, Client, DenialReason, EntryId, McpClientKind, View};
 use crate::time::Wall;
 
 pub(super) use self::fresh::Reauthentication;
@@ -296,7 +296,7 @@ impl AuthorizationRequest<'_> {
     fn code(&self, session: &Session) -> Outcome<Authorization> {
         let (on, view, redirect, params) = (self.on, self.on.state, &self.redirect, &self.params);
         let not_ready = || Outcome::answer(Authorization::NotNow("this node is not ready"));
-        let Some(signer) = view.signer.as_ref().filter(|_| view.readiness.is_ready() && view.trusts(on.now)) else {
+        let Some(signer) = view.signer.as_ref().filter(|_| view.may(Activity::Issue(on.now))) else {
             return not_ready();
         };
         let (grant, arbiter) = match on.known.arbitrated() {

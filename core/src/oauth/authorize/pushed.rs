@@ -14,7 +14,7 @@ use crate::oauth::client::authenticate;
 use crate::oauth::dpop::ProofTarget;
 use crate::oauth::sealed::{self, SealedKind, UnsealFault};
 use crate::oauth::{Form, OAuthError, Presentation};
-use crate::state::EntryId;
+use crate::state::{Activity, EntryId};
 use crate::time::Wall;
 
 /// Pairs each parameter with the error for a request in which it occurs twice.
@@ -225,7 +225,7 @@ impl Decision for PushRequest {
         Params::read(on, &sent, &redirect)?;
         let expires = Wall(on.now.wall.0.saturating_add(TTL_MS));
         let kept = Kept { id, client: caller.id.into_owned(), query, expires };
-        let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready() && on.state.trusts(on.now));
+        let signer = on.state.signer.as_ref().filter(|_| on.state.may(Activity::Issue(on.now)));
         let signer = signer.ok_or_else(|| OAuthError::temporarily_unavailable("this node is not ready"))?;
         let sealed = sealed::seal(on, SealedKind::Pushed, signer, &kept);
         let sealed =

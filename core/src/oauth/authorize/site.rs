@@ -8,7 +8,7 @@ use super::{AccessDenied, App, Authorization, broken};
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::login::{OpenSession, Session, SessionFault, SiteBinding, SiteSession};
 use crate::oauth::Form;
-use crate::state::{AppProtocol, Client, DataKey, SiteOrigin};
+use crate::state::{Activity, AppProtocol, Client, DataKey, SiteOrigin};
 
 const RESPONSE_TYPE: &str = "response_type=forward_auth";
 /// The length of a SHA-256 hash in base64url.
@@ -87,7 +87,7 @@ impl SiteRequest<'_> {
             return Outcome::Missing(wanted, Authorization::Barred(Box::new(denied)));
         }
         let code = SiteSession::new(on, session, id).seal(on, SiteBinding { app: id, site, state: Some(state) });
-        Outcome::answer(match code.filter(|_| on.state.readiness.is_ready() && on.state.trusts(on.now)) {
+        Outcome::answer(match code.filter(|_| on.state.may(Activity::Issue(on.now))) {
             Some(code) => {
                 let query = encoded([("client_id", id), ("state", state), ("code", code.as_str())]);
                 Authorization::Back(format!("{site}{CALLBACK_PATH}?{query}"))

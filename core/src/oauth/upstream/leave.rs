@@ -10,6 +10,7 @@ use crate::config::{Upstream, UpstreamProtocol};
 use crate::login::{Session, UpstreamFault};
 use crate::oauth::authorize::{Reauthentication, challenge};
 use crate::oauth::sealed::{self, SealedKind};
+use crate::state::Activity;
 use crate::uri;
 
 /// The URL length that every provider accepts. Entra ID refuses URLs of some 2,000 characters (AADSTS90015).
@@ -72,7 +73,7 @@ impl LeaveFor {
             max_age_s: fresh.max_age_s,
             ties: self.ties.as_ref().map(|session| session.sid.to_vec()).unwrap_or_default(),
         };
-        let signer = on.state.signer.as_ref().filter(|_| on.state.readiness.is_ready());
+        let signer = on.state.signer.as_ref().filter(|_| on.state.may(Activity::Issue(on.now)));
         let signer = signer.ok_or(UpstreamFault::NotReady)?;
         let sealed = sealed::seal(on, SealedKind::Journey, signer, &journey).ok_or(UpstreamFault::Damaged)?;
         let address = |state: &str| address(on, upstream, &metadata, &journey, state, &fresh);

@@ -57,7 +57,7 @@ use symbolon_api::receipt::{self, WithReceipt};
 use symbolon_core::admin::OnBehalfOf;
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::{AccountFault, Session};
-use symbolon_core::state::View;
+use symbolon_core::state::{Activity, View};
 
 use super::{ApiError, App};
 use crate::http::admin::bearer::Bearer;
@@ -213,7 +213,7 @@ fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
 /// ownership records. It would then create what an administrator has deleted, and its export would be incomplete.
 fn current_view(app: &App) -> Result<Arc<View>, ApiError> {
     let view = Arc::clone(&app.handle.view());
-    if !view.is_caught_up || view.is_recovering() {
+    if !view.may(Activity::Validate) {
         return Err(ApiError::new(503, "unavailable", "this node is not ready").retry());
     }
     Ok(view)
