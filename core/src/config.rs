@@ -16,6 +16,12 @@ use crate::uri;
 pub const MAX_FRAME_BYTES: usize = 1 << 20;
 /// Frames are refused when their time lies further than this from the receiver's wall clock.
 pub const FRAME_WINDOW: Duration = Duration::from_secs(120);
+/// A clock that no majority can confirm is trusted after it has not jumped for this long.
+pub const CLOCK_SETTLING_TIME: Duration = Duration::from_secs(60);
+/// A node recovers unaided from a clock that was fast by up to this much.
+pub const MAX_CLOCK_CORRECTION: Duration = Duration::from_secs(24 * 3600);
+/// A node that starts within this time of its last write does not wait for unreachable peers.
+pub const MAX_SHORT_STOP: Duration = Duration::from_secs(20 * 60);
 /// The most nonces remembered for each sender. Beyond it the oldest are dropped, and all frames of that sender that are as old are refused.
 pub const MAX_NONCES_PER_SENDER: usize = 65_536;
 /// Cells in one part of a delta.
@@ -412,6 +418,8 @@ pub struct GossipConfig {
     pub max_clock_drift: Duration,
     /// An empty cell that not every peer acknowledged is dropped after this long.
     pub remove_horizon: Duration,
+    /// A member that was off for longer than this does not serve until its peers have brought it up to date.
+    pub max_absence: Duration,
     /// The Kerberos realm whose tickets let allowed hosts join; empty if none does.
     pub kerberos_realm: String,
     /// Cells in one part of a delta that is sent; from 1 to [`MAX_PART_CELLS`].
@@ -463,6 +471,7 @@ impl Default for GossipConfig {
             round_timeout: Duration::from_secs(5),
             max_clock_drift: Duration::from_secs(10),
             remove_horizon: Duration::from_secs(30 * 24 * 3600),
+            max_absence: Duration::from_secs(7 * 24 * 3600),
             kerberos_realm: String::new(),
             part_cells: MAX_PART_CELLS,
         }

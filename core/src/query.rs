@@ -75,7 +75,7 @@ impl QueryParty<'_> {
             return Err(Reject::Oversized);
         }
         replay.lower_origin(self.view.booted);
-        replay.check_and_insert(from.0, packet.sent, packet.nonce, self.now)?;
+        replay.check_packet(&packet, self.now)?;
         Ok(Query { from, kind, question, nonce: packet.nonce })
     }
 

@@ -22,6 +22,13 @@ pub struct Now {
     pub wall: Wall,
 }
 
+impl Now {
+    /// How much further the wall clock has advanced since `earlier` than the monotonic clock.
+    pub(crate) fn gain_since(self, earlier: Now) -> Duration {
+        self.wall.since(earlier.wall.after(self.tick.since(earlier.tick)))
+    }
+}
+
 impl Tick {
     /// The instant `duration` later. Saturates.
     pub fn after(self, duration: Duration) -> Tick {
@@ -43,6 +50,11 @@ impl Wall {
     /// The reading `duration` earlier. Saturates at the epoch.
     pub fn before(self, duration: Duration) -> Wall {
         Wall(self.0.saturating_sub(millis(duration)))
+    }
+
+    /// The time since `earlier`, or zero if `earlier` is in the future.
+    pub(crate) fn since(self, earlier: Wall) -> Duration {
+        Duration::from_millis(self.0.saturating_sub(earlier.0))
     }
 
     /// The absolute distance between two readings.

@@ -111,7 +111,7 @@ fn stale_node_and_disabled_app_return_errors_instead_of_empty_results() {
     let stale: [fn(&mut Directory); 3] = [
         |directory| directory.world.view.is_caught_up = false,
         |directory| directory.world.view.readiness.reasons.push(("unconfirmed", String::new())),
-        |directory| directory.world.view.readiness.apart = Some(("not_admitted", String::new())),
+        |directory| directory.world.view.readiness.reasons.push(("not_a_member", String::new())),
     ];
     for change in stale {
         let mut directory = Directory::new();

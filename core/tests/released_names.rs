@@ -14,7 +14,12 @@ fn released_type_names_refer_to_the_renamed_types() {
     use symbolon_core::state::Thing::Client;
 
     let key: Thing = Client("app".into());
-    let missing: MissingData = Wanted { thing: key, seen: Hlc::default(), of_all: false };
+    let missing: MissingData = Wanted {
+        thing: key,
+        seen: Hlc::default(),
+        of_all: false,
+        quorum: symbolon_core::state::LookupQuorum::Reachable,
+    };
     assert_eq!(missing.thing, DataKey::Client("app".into()));
     assert_eq!(Disabled, DenialReason::Disabled);
     let _: fn(AccessDenied) -> Barred = |Turned { why, .. }| why;

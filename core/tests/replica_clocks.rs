@@ -105,11 +105,11 @@ fn who_is_asked_about_a_clock_in_vain_is_asked_again_soon() {
 }
 
 #[test]
-fn a_lone_node_asks_its_operator_and_says_why() {
+fn operator_can_accept_the_clock_of_a_lone_node_before_it_has_settled() {
     let mut cluster = Cluster::strangers(1);
     cluster.run_ms(1_000);
     cluster.nodes[0].skew_ms = 60_000;
-    cluster.run_ms(60_000);
+    cluster.run_ms(30_000);
     assert_eq!(reasons(&cluster, 0), ["clock_jumped"]);
     assert!(!writes(&mut cluster, 0));
     cluster.handle(0, Event::AcceptClock);

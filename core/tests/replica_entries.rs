@@ -80,7 +80,6 @@ fn they_leave_by_each_nodes_own_clock_and_for_ever() {
     cluster.run_ms(2 * EPOCH_MS);
     assert_eq!(held(&cluster), [0, 0]);
     assert!(cluster.nodes.iter().all(|node| node.view.entries.is_expired_for_ever(expiry)));
-    assert!(cluster.nodes[0].disk.keys().all(|(table, _)| *table != symbolon_core::replica::Table::Expiring));
     // A clock that steps back across a reboot revives no expired entry.
     cluster.kill(0);
     cluster.nodes[0].skew_ms = -(2 * EPOCH_MS as i64);

@@ -151,7 +151,12 @@ fn a_packet_for_somebody_else_is_refused() {
 #[test]
 fn a_refusal_is_no_question() {
     let mut cluster = pair();
-    let refusal = message::FrameRefusal { reason: Reject::ClockDrift, answers: [0; 16], record: None };
+    let refusal = message::FrameRefusal {
+        reason: Reject::ClockDrift,
+        answers: [0; 16],
+        record: None,
+        is_clock_unproven: false,
+    };
     let frame = cluster.frame(1, 0, &cluster.packet(1, 0, message::encode(&Body::Refusal(refusal))));
     refused(&mut cluster, frame, Reject::Mismatched, true);
 }

@@ -189,6 +189,7 @@ fn a_recovered_key_waits_for_a_peer_that_may_know_better() {
     let all = [(1, 0), (2, 0), (0, 1), (0, 2)];
     cluster.silent.extend(all);
     cluster.kill(0);
+    cluster.elapsed_ms += DAY_MS;
     cluster.boot(0).expect("its disk boots");
     cluster.run_ms(30_000);
     assert!(cluster.nodes[0].view.signer.is_none(), "nobody has agreed with it yet");

@@ -142,6 +142,7 @@ fn full_message() -> Message {
         purge_mark: Wall(10),
         epochs: Some(vec![((2, Epoch(11)), Digest([8; 16]))]),
         answers: Some([9; 16]),
+        ..Message::default()
     }
 }
 
@@ -170,8 +171,12 @@ fn messages_are_what_they_always_were() {
     let bytes = message::encode(&Body::Message(Box::new(full_message())));
     is_golden("message-v2.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Message(Box::new(full_message()))));
-    let refusal =
-        FrameRefusal { reason: Reject::Superseded, answers: [1; 16], record: Some((signed_record().raw, [2; 64])) };
+    let refusal = FrameRefusal {
+        reason: Reject::Superseded,
+        answers: [1; 16],
+        record: Some((signed_record().raw, [2; 64])),
+        is_clock_unproven: false,
+    };
     let bytes = message::encode(&Body::Refusal(refusal.clone()));
     is_golden("refusal-v2.hex", &bytes);
     assert_eq!(message::decode(&bytes), Ok(Body::Refusal(refusal)));
@@ -226,11 +231,18 @@ fn rows_are_what_they_always_were() {
         floor: vec![(replica(1), 3)],
         digest: Digest([4; 16]),
         purge_mark: Wall(5),
-        put_back: None,
+        ..Meta::default()
     };
     is_golden("row-meta-v2.hex", &row::meta(&meta));
     assert_eq!(row::read_meta(&row::meta(&meta)), Ok(meta.clone()));
-    let meta = Meta { put_back: Some(Wall(6)), ..meta };
+    let meta = Meta {
+        put_back: Some(Wall(6)),
+        active_at: Some(Wall(7)),
+        deleted_until: Some(Wall(8)),
+        is_clock_unverified: true,
+        has_restored_members: true,
+        ..meta
+    };
     assert_eq!(row::read_meta(&row::meta(&meta)), Ok(meta));
 }
 
@@ -240,6 +252,7 @@ fn what_a_later_version_adds_is_skipped() {
         reason: Reject::ClockDrift,
         answers: [0; 16],
         record: None,
+        is_clock_unproven: true,
     }))) else {
         panic!("a refusal");
     };

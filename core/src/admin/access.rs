@@ -6,7 +6,9 @@ use super::rename::stored_group;
 use super::{must_repeat_denials, patched};
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::login::{Newcomer, newcomer};
-use crate::state::{AppDenial, AppRule, Client, DenialReason, Enrolment, Member, PasskeyLockout, Subject, View};
+use crate::state::{
+    AppDenial, AppRule, Client, DenialReason, Enrolment, Member, PasskeyLockout, Subject, View, WriteKind,
+};
 
 /// Fields of an access rule, which requests send among those of the app.
 const FIELDS: [&str; 2] = ["for", "second_factor"];
@@ -140,6 +142,10 @@ impl Decision for SetDenial {
     type Fault = Refusal;
 
     const NAME: &'static str = "set_denial";
+
+    fn write_kind(&self) -> WriteKind {
+        if self.denied { WriteKind::Restriction } else { WriteKind::Ordinary }
+    }
 
     fn subject(&self) -> String {
         format!("{} {} {}", self.user, if self.denied { "out of" } else { "into" }, self.client)

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::state::{
     Activity, ApiToken, Capability, CellId, DataKey, MAX_TOKEN_OWNERS, Subject, TokenAccess, TokenDenial, TokenGrant,
-    TokenOwner, TokenRole, TokenStatus, View, status,
+    TokenOwner, TokenRole, TokenStatus, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -261,6 +261,10 @@ impl Decision for RevokeApiToken {
     type Fault = Refusal;
 
     const NAME: &'static str = "revoke_api_token";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         subject_of(&self.id)

@@ -21,7 +21,7 @@ use crate::oauth::pairwise;
 use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
     AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, ImportedSecret, Member,
-    SharedSecrets, Sub, Subject, View, check_wildcard_uri, status,
+    SharedSecrets, Sub, Subject, View, WriteKind, check_wildcard_uri, status,
 };
 use crate::uri::with_small_host;
 
@@ -327,6 +327,10 @@ impl Decision for DeleteClient {
     type Fault = Refusal;
 
     const NAME: &'static str = "delete_client";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.id.clone()

@@ -6,7 +6,7 @@ use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{Group, Membership, Namespace, ObjectKind, Subject};
+use crate::state::{Group, Membership, Namespace, ObjectKind, Subject, WriteKind};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -101,6 +101,10 @@ impl Decision for SetMembership {
     type Fault = Refusal;
 
     const NAME: &'static str = "set_membership";
+
+    fn write_kind(&self) -> WriteKind {
+        if self.belongs { WriteKind::Ordinary } else { WriteKind::Restriction }
+    }
 
     fn subject(&self) -> String {
         format!("{} {} {}", self.user, if self.belongs { "into" } else { "out of" }, self.group)

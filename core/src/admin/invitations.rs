@@ -14,7 +14,7 @@ use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INV
 use crate::fault::Invalid;
 use crate::state::{
     Activity, Capability, CellId, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse, Member,
-    Membership, Profile, Subject, UserInvitation, View, name, status,
+    Membership, Profile, Subject, UserInvitation, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -206,6 +206,10 @@ impl Decision for RevokeInvitation {
     type Fault = Refusal;
 
     const NAME: &'static str = "revoke_invitation";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.id.clone()

@@ -2,7 +2,7 @@
 
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::crypto::Secret32;
-use crate::state::status;
+use crate::state::{WriteKind, status};
 
 /// Publishes a new signing key of this node. The key starts to sign once peers and JWKS caches have it; then the
 /// current one retires.
@@ -38,6 +38,10 @@ impl Decision for WithdrawSigningKey {
     type Fault = Refusal;
 
     const NAME: &'static str = "withdraw_signing_key";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.kid.clone()

@@ -12,7 +12,7 @@ use crate::config::{Config, INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OU
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, EntryKind, EntryValue, Roster, Statement, StatementKind, View};
+use crate::state::{DataKey, EntryId, EntryKind, EntryValue, Roster, Statement, StatementKind, View, WriteKind};
 use crate::time::Wall;
 
 const SEED_BYTES: usize = 16;
@@ -133,6 +133,10 @@ impl Decision for Found {
     type Fault = Refusal;
 
     const NAME: &'static str = "found_cluster";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
 
     fn judge(&self, on: &Context<'_>) -> Decided<PublicPoint> {
         let Found(said) = self;
@@ -301,6 +305,10 @@ impl Decision for Leave {
 
     const NAME: &'static str = "leave_cluster";
 
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
+
     fn judge(&self, on: &Context<'_>) -> Decided<Departure> {
         let (own, roster) = (on.state.identity.node, &on.state.roster);
         if roster.key().is_none() {
@@ -340,6 +348,10 @@ impl Decision for TellRoster {
     type Fault = Refusal;
 
     const NAME: &'static str = "tell_roster";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
 
     fn subject(&self) -> String {
         self.0.iter().map(|statement| statement.subject().to_string()).collect::<Vec<_>>().join(", ")

@@ -48,7 +48,7 @@ pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitati
 pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};
 pub use policies::SetPolicies;
-pub use recovery::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
+pub use recovery::{AcceptDatabase, DuringBootstrap, Resume, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use rename::{RenameGroup, RenameUser};
 pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};

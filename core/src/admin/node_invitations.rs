@@ -11,7 +11,7 @@ use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::config::INVITATION_TTL;
 use crate::crdt::NodeId;
 use crate::crypto::Crypto;
-use crate::state::{DataKey, EntryId, EntryKind, EntryValue, InvitationStatus, Statement, View};
+use crate::state::{DataKey, EntryId, EntryKind, EntryValue, InvitationStatus, Statement, View, WriteKind};
 use crate::time::Wall;
 
 /// CBOR `false`, which is greater than the first byte of any CBOR map.
@@ -84,6 +84,10 @@ impl Decision for RevokeNodeInvitation {
     type Fault = Refusal;
 
     const NAME: &'static str = "revoke_node_invitation";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.id.clone()

@@ -7,7 +7,7 @@ use crate::config::{Config, MAX_ADDRESS_BYTES, MAX_PEERS};
 use crate::crdt::NodeId;
 use crate::crypto::keys::node_id;
 use crate::crypto::{KemPublicKey, PublicPoint};
-use crate::state::{PinnedPeer, StatementKind};
+use crate::state::{PinnedPeer, StatementKind, WriteKind};
 
 /// A peer as an operator describes it: the output of `kem-info` for that peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,6 +77,10 @@ impl Decision for PinPeer {
     type Fault = Refusal;
 
     const NAME: &'static str = "pin_peer";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
 
     fn subject(&self) -> String {
         self.0.node.to_string()

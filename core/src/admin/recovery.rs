@@ -1,12 +1,12 @@
-//! Requests to a node whose database is unconfirmed: accepting that database, and authenticating `cluster bootstrap`
+//! Requests to a node whose database is unconfirmed: accepting or resuming it, and authenticating `cluster bootstrap`
 //! on a node that has not imported its users file yet.
 
 use std::borrow::Cow;
 
 use super::import_users;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Refusal};
-use crate::crdt::{Hlc, ReplicaId};
-use crate::state::{Profile, Unconfirmed, View};
+use crate::crdt::{Hlc, NodeId, ReplicaId};
+use crate::state::{Profile, Unconfirmed, View, WriteKind};
 
 /// Accepts an unconfirmed database as the truth. Because revocations may be missing from it, everything that could
 /// have been revoked is ended: sessions, grants, consents, links, API tokens, node invitations, signing keys and
@@ -42,6 +42,10 @@ impl Decision for AcceptDatabase {
 
     const NAME: &'static str = "accept_database";
 
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
+
     fn judge(&self, on: &Context<'_>) -> Decided<Review> {
         if on.state.unconfirmed().is_none() {
             let problem = "this node's database is already confirmed, so there is nothing to accept";
@@ -49,6 +53,68 @@ impl Decision for AcceptDatabase {
         }
         Ok((Review::of(on.state), vec![Change::AcceptDatabase]))
     }
+}
+
+/// Ends the wait for peers that will not return. Unlike [`AcceptDatabase`], this revokes nothing.
+#[derive(Debug)]
+pub struct Resume {
+    /// After a restore: the name or ID of the member to synchronize with. `None` after a long absence.
+    pub peer: Option<String>,
+}
+
+impl Decision for Resume {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "resume_node";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Recovery
+    }
+
+    fn subject(&self) -> String {
+        self.peer.clone().unwrap_or_default()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let problem = match (&self.peer, on.state.is_recovering()) {
+            (Some(name), true) => return Ok(((), vec![Change::Resume(Some(find_peer(on.state, name.trim())?))])),
+            (None, false) if on.state.has_stale_data() => return Ok(((), vec![Change::Resume(None)])),
+            (None, true) => {
+                "this node's database was lost or restored: name a current member with --from, or run `symbolon \
+                 node accept-database`"
+            }
+            (Some(_), false) => "this node's database is confirmed, so --from does not apply",
+            (None, false) => "this node is not waiting after a long absence",
+        };
+        Err(Refusal::invalid("database", problem).into())
+    }
+}
+
+fn find_peer(state: &View, name: &str) -> Result<NodeId, Refusal> {
+    let has_name = |node: &NodeId| state.nodes.get(node).is_some_and(|record| record.name.eq_ignore_ascii_case(name));
+    let mut found = state.pinned.keys().filter(|node| has_name(node) || node.to_string() == name);
+    match (found.next(), found.next()) {
+        (Some(node), None) => Ok(*node),
+        (Some(_), Some(_)) => Err(Refusal::invalid("peer", "several peers have this name: use the node ID")),
+        (None, _) => Err(Refusal::not_found("node", name)),
+    }
+}
+
+/// Refuses an administrative request that changes nothing in stale data. It might change the current data, so success
+/// would be misleading.
+pub(super) fn refuse_stale_no_op<T>(
+    state: &View,
+    kind: WriteKind,
+    outcome: Outcome<Result<T, Refusal>>,
+) -> Outcome<Result<T, Refusal>> {
+    let is_no_op = matches!(&outcome, Outcome::Done { answer: Ok(_), changes } if changes.is_empty());
+    if !is_no_op || kind == WriteKind::Recovery || !state.has_stale_data() {
+        return outcome;
+    }
+    let problem = "the request changes nothing in this node's unconfirmed data, which may be outdated: repeat it when \
+                   the node is ready, or use another node";
+    Outcome::answer(Err(Refusal::invalid("database", problem)))
 }
 
 /// The state on which the requests of `cluster bootstrap` are authenticated. On a joining node it also contains the

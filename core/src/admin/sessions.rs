@@ -3,7 +3,7 @@
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::login::sign_out::{sign_out, sign_out_expiry};
 use crate::state::text::check_name;
-use crate::state::{DataKey, EntryId, Profile, Subject};
+use crate::state::{DataKey, EntryId, Profile, Subject, WriteKind};
 use crate::time::Wall;
 
 /// Ends one session.
@@ -42,6 +42,10 @@ impl Decision for EndSession {
 
     const NAME: &'static str = "end_session";
 
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
+
     fn judge(&self, on: &Context<'_>) -> Decided {
         Ok(((), sign_out(on, self.sid, self.expires).into_iter().collect()))
     }
@@ -52,6 +56,10 @@ impl Decision for EndListedSession {
     type Fault = Refusal;
 
     const NAME: &'static str = EndSession::NAME;
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.user.clone()
@@ -80,6 +88,10 @@ impl Decision for EndSessions {
 
     const NAME: &'static str = "end_sessions";
 
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
+
     fn subject(&self) -> String {
         self.user.clone()
     }
@@ -95,6 +107,10 @@ impl Decision for EndEverything {
     type Fault = Refusal;
 
     const NAME: &'static str = "end_everything";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Vec<String>> {
         let names = on.state.all::<Profile>("").map(|(name, _)| name);

@@ -6,7 +6,7 @@ use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, Wo
 use crate::state::{
     AppPassword, Authenticator, CellId, Collection, Credential, FactorResets, FormerSubjects, Group, Member,
     Membership, Passkey, Permission, Profile, RecoveryCodes, Sub, TokenDenial, TokenGrant, TotpKey, UpstreamIdentity,
-    Value, View, status,
+    Value, View, WriteKind, status,
 };
 
 /// The collections, keyed by login name, that determine who can sign in as a user.
@@ -29,6 +29,10 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, Refusal>>> Question for O
 
     const NAME: &'static str = Q::NAME;
 
+    fn write_kind(&self) -> WriteKind {
+        self.1.write_kind()
+    }
+
     fn subject(&self) -> String {
         self.1.subject()
     }
@@ -42,7 +46,7 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, Refusal>>> Question for O
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let outcome = self.1.decide(on);
+        let outcome = super::recovery::refuse_stale_no_op(on.state, self.1.write_kind(), self.1.decide(on));
         let Actor::ApiToken(token) = &self.0 else { return outcome };
         let needed = match &outcome {
             Outcome::Done { changes, .. } | Outcome::Work(Work::Settle(changes)) => {
@@ -83,7 +87,7 @@ pub(super) fn permission_for(state: &View, change: &Change) -> Permission {
         Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Invite(_) => {
             Permission::Granted(TokenGrant::Nodes)
         }
-        Change::AcceptDatabase => Permission::Never,
+        Change::AcceptDatabase | Change::Resume(_) => Permission::Never,
         _ => Permission::Change,
     }
 }

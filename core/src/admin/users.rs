@@ -14,7 +14,7 @@ use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
     AppPassword, CellId, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group, ImportedPassword,
-    Member, Membership, Namespace, Origin, Profile, Sub, Subject, UpstreamIdentity, View, name, status,
+    Member, Membership, Namespace, Origin, Profile, Sub, Subject, UpstreamIdentity, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -186,6 +186,10 @@ impl Decision for SetDisabled {
 
     const NAME: &'static str = "set_disabled";
 
+    fn write_kind(&self) -> WriteKind {
+        if self.disabled { WriteKind::Restriction } else { WriteKind::Ordinary }
+    }
+
     fn subject(&self) -> String {
         format!("{} {}", if self.disabled { "disable" } else { "enable" }, self.name)
     }
@@ -224,6 +228,10 @@ impl Decision for DeleteUser {
     type Fault = Refusal;
 
     const NAME: &'static str = "delete_user";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.name.clone()

@@ -49,6 +49,9 @@ pub enum Change {
     ReplaceWrappingKeys,
     /// Clear this node's `unconfirmed` mark, and revoke everything whose revocation its database may lack.
     AcceptDatabase,
+    /// Stop waiting for unreachable peers. A node that was restored with its list of members still waits for the given
+    /// peer.
+    Resume(Option<NodeId>),
     /// Pin this peer, and exchange frames with it from now on.
     Pin(Arc<PinnedPeer>),
     /// Sign a statement about a member of the cluster in this node's name, with the invitation through which the member came.
@@ -73,6 +76,7 @@ impl Change {
             | Change::AddWrappingKey(_)
             | Change::ReplaceWrappingKeys
             | Change::AcceptDatabase
+            | Change::Resume(_)
             | Change::Pin(_)
             | Change::Say(..)
             | Change::Tell(_)
@@ -180,6 +184,7 @@ impl std::fmt::Debug for Change {
             Change::AddWrappingKey(_) => f.write_str("AddWrappingKey"),
             Change::ReplaceWrappingKeys => f.write_str("ReplaceWrappingKeys"),
             Change::AcceptDatabase => f.write_str("AcceptDatabase"),
+            Change::Resume(peer) => write!(f, "Resume({peer:?})"),
             Change::Pin(peer) => write!(f, "Pin({})", peer.node),
             Change::Say(word, node, _) => write!(f, "Say({word:?}, {node})"),
             Change::Tell(statement) => write!(f, "Tell({:?}, {})", statement.word, statement.subject()),

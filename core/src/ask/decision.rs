@@ -2,7 +2,8 @@
 
 use super::{Change, Context, Details, Outcome, Question, Refusal, Work};
 use crate::fault::Invalid;
-use crate::state::{MissingData, View};
+use crate::mutants::{self, Mutant};
+use crate::state::{LookupQuorum, MissingData, View, WriteKind};
 
 /// A value with the changes on which it depends, or what ends the decision early.
 /// The defaults fit a change that an administrator asks for.
@@ -42,6 +43,11 @@ pub trait Decision: Send + Sync + 'static {
         Details::new()
     }
 
+    /// [`Question::write_kind`].
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Ordinary
+    }
+
     /// [`Question::is_worth_a_line`].
     fn is_worth_a_line(_: &Result<Self::Value, Self::Fault>) -> bool {
         true
@@ -67,6 +73,10 @@ impl<D: Decision> Question for D {
         Decision::details(self, before)
     }
 
+    fn write_kind(&self) -> WriteKind {
+        Decision::write_kind(self)
+    }
+
     fn is_worth_a_line(answer: &Self::Answer) -> bool {
         D::is_worth_a_line(answer)
     }
@@ -84,6 +94,16 @@ impl<E> Stop<E> {
             Stop::Punished(fault, changes) => Stop::Punished(form(fault), changes),
             Stop::Missing(wanted, fault) => Stop::Missing(wanted, form(fault)),
             Stop::Work(work) => Stop::Work(work),
+        }
+    }
+
+    /// Marks the refusal as that of a guess, which counts toward a lockout. It stands even if no peer answers.
+    pub(crate) fn of_guess(self) -> Stop<E> {
+        match self {
+            Stop::Missing(wanted, fault) if !mutants::on(Mutant::WrongGuessUnavailable) => {
+                Stop::Missing(wanted.with_quorum(LookupQuorum::None), fault)
+            }
+            other => other,
         }
     }
 

@@ -25,7 +25,7 @@ pub use receipt::{Holders, Receipt, WriteConcern};
 
 use crate::crypto::Crypto;
 use crate::fault::Invalid;
-use crate::state::{TokenAccess, TokenDenial, View};
+use crate::state::{TokenAccess, TokenDenial, View, WriteKind};
 use crate::time::Now;
 
 /// Named fields that a line of the audit trail records besides the subject. Never a secret.
@@ -47,6 +47,11 @@ pub trait Question: Send + Sync + 'static {
     /// What the question is about to change, for the audit trail. `before` is the state without its changes.
     fn details(&self, _before: &View) -> Details {
         Details::new()
+    }
+
+    /// The purpose of the question's changes, which decides whether a node with stale data accepts them.
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Ordinary
     }
 
     /// Whether a refusal leaves a line in the audit trail.
@@ -158,6 +163,11 @@ pub trait AnyQuestion: Send + Sync {
     /// [`Question::details`].
     fn details(&self, before: &View) -> Details;
 
+    /// [`Question::write_kind`].
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Ordinary
+    }
+
     /// [`Question::decide`].
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer>;
 }
@@ -173,6 +183,10 @@ impl<Q: Question> AnyQuestion for Q {
 
     fn details(&self, before: &View) -> Details {
         Question::details(self, before)
+    }
+
+    fn write_kind(&self) -> WriteKind {
+        Question::write_kind(self)
     }
 
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {

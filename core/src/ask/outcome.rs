@@ -227,7 +227,7 @@ pub enum Unavailable {
     #[error("unavailable: {0}")]
     Down(Arc<str>),
     /// A peer may know the answer, and none could be asked.
-    #[error("unavailable: this node's data may be stale, and no peer is reachable")]
+    #[error("unavailable: this node's data may be stale, and a peer did not respond in time")]
     Unheard,
 }
 
@@ -258,7 +258,8 @@ impl Known {
 
     /// Whether peers were asked for the wanted item, and none of them has it.
     pub fn is_nowhere(&self, wanted: &MissingData) -> bool {
-        self.nowhere.contains(wanted)
+        let is_same = |known: &MissingData| (&known.thing, known.seen) == (&wanted.thing, wanted.seen);
+        self.nowhere.iter().any(|known| is_same(known) && known.of_all == wanted.of_all)
     }
 
     /// Remembers when a question was asked that cannot be decided yet.

@@ -231,11 +231,16 @@ impl<T: Entry> ExpiringMap<T> {
     /// The entries that were added or changed since the cursor, at most [`MAX_ARRIVALS_AT_ONCE`], and the new cursor. A reader that
     /// fell behind by more than [`MAX_ARRIVALS`] misses some of them here, and finds them by comparing epochs.
     pub fn arrivals_since(&self, cursor: Cursor) -> (Vec<(Wall, T, T::Value)>, Cursor) {
+        self.arrivals_within(cursor, MAX_ARRIVAL_BYTES)
+    }
+
+    /// Like [`arrivals_since`](Self::arrivals_since), with another limit on bytes.
+    pub(crate) fn arrivals_within(&self, cursor: Cursor, max_bytes: usize) -> (Vec<(Wall, T, T::Value)>, Cursor) {
         let mut next =
             Cursor(cursor.0.max(self.next_arrival.saturating_sub(MAX_ARRIVALS as u64)).min(self.next_arrival));
         let (mut items, mut bytes) = (Vec::new(), 0);
         for (at, name) in self.arrivals.range(next.0..) {
-            if items.len() == MAX_ARRIVALS_AT_ONCE || bytes >= MAX_ARRIVAL_BYTES {
+            if items.len() == MAX_ARRIVALS_AT_ONCE || bytes >= max_bytes {
                 break;
             }
             next = Cursor(at + 1);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::Packet;
 use crate::config::MAX_NONCES_PER_SENDER;
 use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
@@ -23,6 +24,9 @@ pub struct ReplayWindow {
 #[derive(Clone, Debug)]
 struct SenderNonces {
     floor: Wall,
+    /// The sender's latest incarnation, and the floor that also applies to frames of earlier ones.
+    incarnation: u64,
+    former_floor: Wall,
     nonces: BTreeSet<[u8; 16]>,
     by_time: BTreeSet<(Wall, [u8; 16])>,
 }
@@ -60,6 +64,24 @@ impl ReplayWindow {
         seen.insert(sent, nonce, self.origin)
     }
 
+    /// Like [`ReplayWindow::check_and_insert`], but a new incarnation of the sender starts without a floor: none of its
+    /// frames was accepted yet. So nodes that shared a fast clock accept each other after the correction.
+    pub(crate) fn check_packet(&mut self, packet: &Packet, now: Wall) -> Result<(), Reject> {
+        let seen = self.senders.entry(packet.sender).or_insert_with(|| SenderNonces::above(Wall(0)));
+        if packet.incarnation > seen.incarnation {
+            seen.former_floor = seen.former_floor.max(std::mem::take(&mut seen.floor));
+            seen.incarnation = packet.incarnation;
+        } else if packet.incarnation < seen.incarnation && packet.sent <= seen.former_floor {
+            return Err(Reject::Stale);
+        }
+        self.check_and_insert(packet.sender, packet.sent, packet.nonce, now)
+    }
+
+    /// Frames of this sender are stale up to this time.
+    pub(crate) fn floor(&self, sender: &[u8; 16]) -> Wall {
+        self.senders.get(sender).map_or(self.origin, |seen| seen.floor.max(self.origin))
+    }
+
     /// Drops the nonces that have left the window, for all senders.
     pub fn expire(&mut self, now: Wall) {
         let bound = now.before(self.width);
@@ -74,7 +96,7 @@ impl ReplayWindow {
 
 impl SenderNonces {
     fn above(floor: Wall) -> SenderNonces {
-        SenderNonces { floor, nonces: BTreeSet::new(), by_time: BTreeSet::new() }
+        SenderNonces { floor, incarnation: 0, former_floor: floor, nonces: BTreeSet::new(), by_time: BTreeSet::new() }
     }
 
     /// Drops all nonces of frames sent before `bound`.

@@ -59,7 +59,10 @@ impl Peer {
     pub fn compose(&mut self, local: &Local<'_>) -> (Message, Sent) {
         self.refresh_outgoing(local);
         let most_cells = local.view.config.gossip.part_cells.min(self.part_cells);
-        let mut part = self.known.outgoing.as_mut().and_then(|outgoing| outgoing.part(local.marks, most_cells));
+        let most_bytes = self.known.window.bytes();
+        self.last_cut.note_part_bytes(most_bytes);
+        let mut part =
+            self.known.outgoing.as_mut().and_then(|outgoing| outgoing.part(local.marks, most_cells, most_bytes));
         if let Some(part) = part.as_mut().filter(|_| mutants::on(Mutant::MovingView)) {
             let now = |key| local.view.cells.get(key).cloned();
             part.cells.iter_mut().for_each(|(key, cell)| *cell = now(key).unwrap_or(cell.clone()));
@@ -78,6 +81,10 @@ impl Peer {
         let since = self.known.arrivals;
         let (items, arrivals) = self.compose_arrivals(local);
         let (records, record_versions, sent) = self.compose_records(local);
+        let has_more_arrivals = arrivals < local.view.entries.arrivals_end();
+        if has_more_arrivals || !self.known.owed_epochs.is_empty() || part.as_ref().is_some_and(|part| !part.last) {
+            self.known.window.note_filled(local.view.config.gossip.round_timeout, local.now);
+        }
         let listed = !record_versions.is_empty();
         let cells_out = part.as_ref().map_or(0, |part| part.cells.len() as u64);
         self.stats.cells_out += cells_out;
@@ -104,7 +111,8 @@ impl Peer {
             purge_mark: local.view.entries.mark(),
             epochs: std::mem::take(&mut self.known.compare_epochs)
                 .then(|| local.view.entries.epoch_digests(|kind| local.kinds & EntryKind(kind).bit() != 0)),
-            answers: None,
+            has_more_arrivals,
+            ..Message::default()
         };
         self.known.epochs_told |= message.epochs.is_some();
         (message, Sent { arrivals, since, records: sent, listed })
@@ -163,7 +171,7 @@ impl Peer {
             let refused = cut.is_full() && local.alarmed;
             if !cut.is_empty() && !refused {
                 let root = local.view.cells.root();
-                let number = self.last_cut.cut(local.number, &theirs, self.part_cells);
+                let number = self.last_cut.cut(local.number, &theirs, self.part_cells, self.known.window.bytes());
                 self.known.outgoing = Some(Outgoing::new(number, root, cut, theirs, local.now));
             }
         }
@@ -208,7 +216,8 @@ impl Peer {
     /// The expiring entries that arrived since the peer's cursor, and those of the epochs in which the peer differs.
     fn compose_arrivals(&mut self, local: &Local<'_>) -> (Vec<Arrival>, Cursor) {
         let entries = &local.view.entries;
-        let (items, cursor) = entries.arrivals_since(self.known.arrivals);
+        let max_bytes = self.known.window.bytes().min(MAX_ARRIVAL_BYTES);
+        let (items, cursor) = entries.arrivals_within(self.known.arrivals, max_bytes);
         if cursor > self.known.arrivals {
             self.idle_continuations = 0; // New arrivals are finite; entries owed by epoch may be refused for ever.
         }
@@ -221,7 +230,7 @@ impl Peer {
                 owed.filter(|(expiry, name, _)| after.is_none_or(|after| (*expiry, **name) > after)).peekable();
             let mut last = after;
             while let Some((expiry, name, value)) =
-                owed.next_if(|_| arrivals.len() < MAX_ARRIVALS_PER_FRAME && bytes < 2 * MAX_ARRIVAL_BYTES)
+                owed.next_if(|_| arrivals.len() < MAX_ARRIVALS_PER_FRAME && bytes < 2 * max_bytes)
             {
                 bytes += name.size(value);
                 last = Some((expiry, *name));

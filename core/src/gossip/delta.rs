@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 
-use crate::config::{MAX_PART_BYTES, MAX_PART_CELLS, MAX_STAGED_CELLS};
+use crate::config::{MAX_PART_CELLS, MAX_STAGED_CELLS};
 use crate::crdt::{Cell, Cut, Delta, Digest, ReplicaId, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
@@ -69,12 +69,12 @@ impl Outgoing {
         self.cut.is_finished() && self.next >= self.cut.produced()
     }
 
-    /// The next part to send, with at most `cells` cells, or `None` if all were sent.
-    pub fn part(&mut self, marks: &OrdMap<ReplicaId, Mark>, cells: usize) -> Option<message::Part> {
+    /// The next part to send, with at most `cells` cells and about `bytes` bytes, or `None` if all were sent.
+    pub fn part(&mut self, marks: &OrdMap<ReplicaId, Mark>, cells: usize, bytes: usize) -> Option<message::Part> {
         let cells = cells.clamp(1, MAX_PART_CELLS);
         let mut fresh = None;
         while self.cut.produced() <= self.next {
-            fresh = Some(self.cut.next_part(cells, cell_size, MAX_PART_BYTES)?);
+            fresh = Some(self.cut.next_part(cells, cell_size, bytes)?);
         }
         let part = fresh.or_else(|| self.cut.part(self.next))?;
         let first = self.next == 0;

@@ -4,6 +4,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::delta::{Outgoing, Staging};
+use super::window::SendWindow;
 use crate::crdt::{Cursor, Digest, NodeId, Span, VersionVector};
 use crate::state::EntryId;
 use crate::time::Wall;
@@ -23,6 +24,10 @@ pub(super) struct Knowledge {
     /// True if the peer's last message was relative to a vector that we do not remember. The peer must then send its
     /// whole vector.
     pub resync: bool,
+    /// How much data fits into one message.
+    pub window: SendWindow,
+    /// The purge mark in the peer's last message.
+    pub purge_mark: Option<Wall>,
     /// The delta that is being sent.
     pub outgoing: Option<Outgoing>,
     /// The delta that is being received.

@@ -14,10 +14,12 @@ mod reach;
 mod receive;
 mod schedule;
 mod stats;
+mod window;
 
 pub use compose::{Local, Sent, expiring_digest};
 pub use delta::{BrokenOff, Complete, Staging, Taken};
 pub use peer::{Flight, Peer};
+pub(crate) use reach::ClockVote;
 pub use receive::{Comparison, Heard, Incoming};
 pub use schedule::{Gossip, PUSH_PEERS, UNHURRIED, WakeReason};
 pub use stats::{PeerStats, Stats, joint};

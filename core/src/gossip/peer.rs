@@ -14,7 +14,7 @@ use crate::crdt::{Cursor, Digest, Incarnation, MAX_SEQ, NodeId, ReplicaId, Versi
 use crate::gossip::ExchangeId;
 use crate::mutants::{self, Mutant};
 use crate::state::{NodeRecord, View};
-use crate::time::Tick;
+use crate::time::{Tick, Wall};
 use crate::wire::message::Nonce;
 
 /// The number of version vectors remembered for each peer. Messages of concurrent rounds refer to them by number.
@@ -60,6 +60,10 @@ pub struct Peer {
     pub(super) has_agreed: bool,
     /// When this replica last had all the data of the peer, at a time when the peer's database was not marked as unconfirmed.
     pub(super) confirmed_at: Option<Tick>,
+    /// Like `confirmed_at`, but also set by a peer that waits after a long absence.
+    pub(super) has_synchronized: bool,
+    /// True if the peer waited after a long absence when it sent its last message.
+    pub(super) is_absent: bool,
     /// True if this replica waits for a confirmation that the peer could give, but its last message did not.
     pub(super) is_confirmation_due: bool,
     /// True if that confirmation would clear this node's `unconfirmed` mark.
@@ -92,6 +96,8 @@ pub(super) struct LastCut {
     view: u64,
     base: VersionVector,
     part_cells: usize,
+    /// The limit on bytes for all of its parts, or `None` if that changed between them.
+    part_bytes: Option<usize>,
     count: u64,
 }
 
@@ -106,17 +112,23 @@ impl LastCut {
 
     /// The number of a delta cut from `view` for `base`, in parts of this size. The number is reused if view, base and
     /// part size are those of the last cut.
-    pub(super) fn cut(&mut self, view: u64, base: &VersionVector, part_cells: usize) -> u64 {
+    pub(super) fn cut(&mut self, view: u64, base: &VersionVector, part_cells: usize, part_bytes: usize) -> u64 {
+        let part_bytes = Some(part_bytes);
+        let is_same = (&self.base, self.part_cells, self.part_bytes) == (base, part_cells, part_bytes);
         let most = (1 << LastCut::BITS) - 1;
         let count = match self.view == view {
             false => 0,
-            true if (&self.base, self.part_cells) == (base, part_cells) || mutants::on(Mutant::CutsShareANumber) => {
-                self.count
-            }
+            true if is_same || mutants::on(Mutant::CutsShareANumber) => self.count,
             true => (self.count + 1).min(most),
         };
-        *self = LastCut { view, base: base.clone(), part_cells, count };
+        *self = LastCut { view, base: base.clone(), part_cells, part_bytes, count };
         self.number(view)
+    }
+
+    /// Records the limit on bytes for the next part. A cut whose limit changed cannot be repeated, so its number is not
+    /// reused.
+    pub(super) fn note_part_bytes(&mut self, part_bytes: usize) {
+        self.part_bytes = self.part_bytes.filter(|bytes| *bytes == part_bytes);
     }
 }
 
@@ -144,6 +156,8 @@ impl Peer {
             unanswered: 0,
             has_agreed: false,
             confirmed_at: None,
+            has_synchronized: false,
+            is_absent: false,
             is_confirmation_due: false,
             can_clear_mark: false,
         }
@@ -186,7 +200,23 @@ impl Peer {
     /// hold them.
     pub fn forget_agreement(&mut self) {
         self.has_agreed = false;
-        self.confirmed_at = None;
+        (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
+    }
+
+    /// Returns true if this replica had all the data of the peer since its own clock last jumped, while the peer was not
+    /// marked as unconfirmed.
+    pub(crate) fn has_synchronized(&self) -> bool {
+        self.has_synchronized
+    }
+
+    /// Returns true if the peer waits after a long absence.
+    pub(crate) fn is_absent(&self) -> bool {
+        self.is_absent
+    }
+
+    /// The purge mark in the peer's last message.
+    pub(crate) fn purge_mark(&self) -> Option<Wall> {
+        self.known.purge_mark
     }
 
     /// Returns true if this replica had all the data of the peer at or after `since`, while the peer was not marked as

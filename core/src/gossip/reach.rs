@@ -4,13 +4,27 @@
 use std::time::Duration;
 
 use super::peer::Peer;
+use crate::config::PULL_TIMEOUT;
 use crate::fault::Reject;
+use crate::mutants::{self, Mutant};
+use crate::state::View;
 use crate::time::Tick;
 
 /// Two nodes that have just been introduced may refuse each other for this long, until both know of the introduction.
 const INTRODUCTION: Duration = Duration::from_secs(5);
 /// A peer is lost only after this many failed rounds, so that one lost frame does not count.
 const LOST_AFTER: u32 = 3;
+
+/// A peer's signed reply that shows that its clock and ours differ too much.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ClockVote {
+    /// When the reply arrived.
+    pub cast: Tick,
+    /// The peer's clock minus ours.
+    pub offset_ms: i64,
+    /// False if the peer's clock has just booted or jumped.
+    pub is_proven: bool,
+}
 
 /// How the latest rounds with one peer went.
 pub(super) struct Reach {
@@ -26,8 +40,12 @@ pub(super) struct Reach {
     refused_since: Option<Tick>,
     /// True if the last round failed because one of the two nodes did not prove the replica link secret that the other one requires.
     has_other_secret: bool,
-    /// True if the clocks differ so much that one side refused the other's frames.
-    clock_refused: bool,
+    /// Set while the clocks differ so much that one side refuses the other's frames.
+    clock_vote: Option<ClockVote>,
+    /// The time of the peer's last signed frame with an acceptable clock.
+    contact: Option<Tick>,
+    /// True if the last round failed only after a caller would have stopped waiting.
+    fails_slowly: bool,
     /// True if the peer has sent a message since our clock was last in doubt.
     spoke_since_doubt: bool,
 }
@@ -42,19 +60,50 @@ impl Reach {
             answers: false,
             refused_since: None,
             has_other_secret: false,
-            clock_refused: false,
+            clock_vote: None,
+            contact: None,
+            fails_slowly: false,
             spoke_since_doubt: false,
         }
-    }
-
-    /// A message came from the peer.
-    pub fn note_message(&mut self) {
-        self.failures_unheard = 0;
-        self.spoke_since_doubt = true;
     }
 }
 
 impl Peer {
+    /// Records a signed frame that shows that the peer is running, and that its clock agrees with ours.
+    pub(crate) fn note_contact(&mut self, now: Tick) {
+        let reach = &mut self.reach;
+        (reach.failures_unheard, reach.spoke_since_doubt) = (0, true);
+        (reach.contact, reach.clock_vote) = (Some(now), None);
+    }
+
+    /// Returns true if the peer was in contact within two heartbeats, so that a transfer from it may still complete.
+    pub(crate) fn has_recent_contact(&self, view: &View, now: Tick) -> bool {
+        let is_recent = |at: Tick| now.since(at) < view.config.gossip.heartbeat * 2;
+        self.reach.contact.is_some_and(|at| is_recent(at) || mutants::on(Mutant::AnnouncementNeverExpires))
+    }
+
+    /// Returns true if the peer has announced changes that this view lacks, and may still send them.
+    pub(crate) fn has_pending_changes(&self, view: &View, now: Tick) -> bool {
+        self.has_recent_contact(view, now) && !self.has_told_all(view)
+    }
+
+    /// Returns true if the peer has announced changes that this view lacks, and has long been unreachable.
+    pub(crate) fn has_lost_changes(&self, view: &View, now: Tick) -> bool {
+        !self.is_reachable() && !self.has_recent_contact(view, now) && self.is_ahead(view)
+    }
+
+    /// Records how long a round took to fail.
+    pub(super) fn note_wait(&mut self, waited: Duration) {
+        self.reach.fails_slowly = waited >= PULL_TIMEOUT;
+    }
+
+    /// Returns true if the peer is known to be unreachable, and asking it again would delay a caller. A host that
+    /// refuses connections does so at once.
+    pub(crate) fn is_timing_out(&self, now: Tick) -> bool {
+        let is_late = self.flight.as_ref().is_some_and(|flight| now.since(flight.sent) >= PULL_TIMEOUT);
+        !self.is_reachable() && (is_late || (self.reach.fails_slowly && self.reach.failures_unheard > 0))
+    }
+
     /// Attempts that failed since the last message from the peer.
     pub fn failures_unheard(&self) -> u32 {
         self.reach.failures_unheard
@@ -128,17 +177,32 @@ impl Peer {
 
     /// Records whether the clocks differ so much that one side refuses the other's frames.
     pub fn refuse_clock(&mut self, is_refused: bool) {
-        self.reach.clock_refused = is_refused;
+        match is_refused {
+            true => self.vote_against_clock(true, self.last_exchange.unwrap_or(self.reach.met)),
+            false => self.reach.clock_vote = None,
+        }
+    }
+
+    /// Records a signed reply whose time differs too much from ours.
+    pub(crate) fn vote_against_clock(&mut self, is_proven: bool, now: Tick) {
+        let offset_ms = self.stats.clock_offset_ms.unwrap_or_default();
+        self.reach.clock_vote = Some(ClockVote { cast: now, offset_ms, is_proven });
+        self.reach.spoke_since_doubt = false;
+    }
+
+    /// The peer's vote against our clock.
+    pub(crate) fn clock_vote(&self) -> Option<ClockVote> {
+        self.reach.clock_vote
     }
 
     /// Returns true if the clocks differ so much that one side refused the other's frames.
     pub fn refuses_clock(&self) -> bool {
-        self.reach.clock_refused
+        self.reach.clock_vote.is_some()
     }
 
     /// Returns true if the peer has accepted our clock as right since the clock was last in doubt.
     pub fn confirms_clock(&self) -> bool {
-        self.has_spoken_since_doubt() && !self.reach.clock_refused
+        self.has_spoken_since_doubt() && !self.refuses_clock()
     }
 
     /// Returns true if the peer has sent a message since our clock was last in doubt.
@@ -148,7 +212,7 @@ impl Peer {
 
     /// Our clock is in doubt: only the peer can confirm it, so it is contacted at once.
     pub(super) fn doubt_clock(&mut self) {
-        self.urgent = true;
+        (self.confirmed_at, self.has_synchronized, self.urgent) = (None, false, true);
         self.reach.spoke_since_doubt = false;
     }
 }

@@ -56,6 +56,8 @@ pub struct Comparison {
     kinds: u64,
     /// It sent no expiring entries.
     brought_nothing: bool,
+    /// True if it waits after a long absence.
+    is_absent: bool,
     /// Its purge mark.
     purge_mark: Wall,
     /// The sender's digests by epoch, if it sent them.
@@ -77,7 +79,8 @@ impl Peer {
         if self.incarnation != Some(incarnation) {
             self.begin_incarnation(incarnation);
         }
-        self.reach.note_message();
+        self.note_contact(now);
+        self.is_absent = message.is_absent;
         self.last_exchange = Some(now);
         self.known.presumed = None;
         let mut is_outdated = false;
@@ -101,7 +104,8 @@ impl Peer {
             self.known.records = message.record_versions.iter().copied().collect();
             self.known.records_listed = true;
         }
-        self.known.has_more_arrivals = message.arrivals.len() >= MAX_ARRIVALS_AT_ONCE;
+        self.known.purge_mark = vector.as_ref().map(|_| message.purge_mark);
+        self.known.has_more_arrivals = message.has_more_arrivals || message.arrivals.len() >= MAX_ARRIVALS_AT_ONCE;
         let root = vector.clone().map(|vector| (vector, message.digest));
         let complete = match (message.part, vector) {
             (Some(part), Some(vector)) => self.stage(message.number, &vector, part, now)?,
@@ -119,6 +123,7 @@ impl Peer {
             expiring: message.expiring,
             kinds: message.kinds,
             brought_nothing: message.arrivals.is_empty(),
+            is_absent: message.is_absent,
             purge_mark: message.purge_mark,
             epochs: message.epochs,
         };
@@ -137,10 +142,14 @@ impl Peer {
         let has_records = comparison.records == local.record_digest;
         let has_cells = comparison.root.as_ref().is_some_and(|(vector, _)| view.cells.vector().covers(vector));
         let is_unmarked = view.mark_of(self.node).is_none() || mutants::on(Mutant::MarkedPeerConfirms);
-        if has_entries && has_records && has_cells && is_unmarked {
+        // Entries are compared only above both purge marks, and a fast clock may have left the peer's in the future.
+        let wall = view.read.wall.after(local.now.since(view.read.tick));
+        let is_complete = comparison.purge_mark <= wall.after(view.config.gossip.max_clock_drift * 3);
+        if has_entries && has_records && has_cells && is_unmarked && is_complete {
             match comparison.has_part {
                 true => self.urgent |= local.awaits_confirmation,
-                false => self.confirmed_at = Some(local.now),
+                false if comparison.is_absent => self.has_synchronized = true,
+                false => (self.confirmed_at, self.has_synchronized) = (Some(local.now), true),
             }
         }
         self.is_confirmation_due = local.awaits_confirmation && is_unmarked && !self.has_confirmed(local.now);
@@ -258,6 +267,7 @@ impl Peer {
             && outgoing.number == delta
             && outgoing.resume(next, now)
         {
+            self.known.window.note_acknowledged(now);
             self.idle_continuations = 0;
         }
     }

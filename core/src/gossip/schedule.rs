@@ -181,6 +181,9 @@ impl Gossip {
         if !peer.known.records_listed {
             peer.presume_records(flight.carries.records.iter().copied()); // Otherwise the peer lists its records.
         }
+        if peer.known.outgoing.is_none() {
+            peer.known.window.note_acknowledged(now); // The parts of a delta are acknowledged individually.
+        }
         peer.stats.failures = 0;
         peer.stats.round_trip = Some(now.since(flight.sent));
         peer.not_before = now;
@@ -200,7 +203,11 @@ impl Gossip {
         let endless = mutants::on(Mutant::BackoffWithoutEnd) && failures >= 2;
         let pause = if endless { Duration::from_secs(3600) } else { self.jittered(pause) };
         if let Some(peer) = self.peers.get_mut(&node) {
-            peer.flight = None;
+            let waited = peer.flight.take().map_or(Duration::ZERO, |flight| now.since(flight.sent));
+            peer.note_wait(waited);
+            if waited > config.round_timeout / 2 {
+                peer.known.window.shrink();
+            }
             peer.urgent |= std::mem::take(&mut peer.push_again);
             peer.known.list_told = false;
             peer.stats.failures = failures.saturating_add(1);
@@ -236,6 +243,16 @@ impl Gossip {
     /// Contacts all peers at once, because only they can confirm a clock that is in doubt.
     pub fn doubt_clock(&mut self) {
         self.peers.values_mut().for_each(Peer::doubt_clock);
+    }
+
+    /// Drops the votes that peers have not renewed. Rounds are retried once per heartbeat, so one may be lost.
+    pub(crate) fn expire_clock_votes(&mut self, config: &GossipConfig, now: Tick) {
+        let lifetime = (config.heartbeat + config.interval + config.round_timeout) * 2;
+        for peer in self.peers.values_mut().filter(|_| !mutants::on(Mutant::ClockVotesNeverExpire)) {
+            if peer.clock_vote().is_some_and(|vote| now.since(vote.cast) > lifetime) {
+                peer.refuse_clock(false);
+            }
+        }
     }
 
     /// Selects random peers to ask now. Peers that answered last time come first.

@@ -284,7 +284,7 @@ impl Letter {
         }
         // The user may have been added, or enabled again, on another node a moment ago.
         if !is_still(view, &letter.user, letter.sub) {
-            return Err(Stop::Missing(view.newer(DataKey::User(letter.user)), LinkFault::Void));
+            return Err(Stop::Missing(view.referenced(DataKey::User(letter.user)), LinkFault::Void));
         }
         letter.check_mailbox(view)?;
         letter.check_api_token(view, on.now.wall)?;
@@ -311,7 +311,7 @@ impl Letter {
                 Err(LinkFault::NotReady.into())
             }
             Maker::Person { user, .. } => {
-                Err(Stop::Missing(on.state.newer(DataKey::User(user.clone())), LinkFault::Void))
+                Err(Stop::Missing(on.state.referenced(DataKey::User(user.clone())), LinkFault::Void))
             }
         }
     }

@@ -224,7 +224,7 @@ fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Stop<
     };
     let Some(user) = view.user(&key).filter(is_valid) else {
         // The request may have been made on another node a moment ago.
-        return Err(Stop::Missing(view.newer(DataKey::User(key)), EmailLinkFault::Invalid));
+        return Err(Stop::Missing(view.referenced(DataKey::User(key)), EmailLinkFault::Invalid));
     };
     let replaced = user.profile.email.clone().filter(|former| *former != address);
     Ok((EmailLink { user: key, address, replaced, was_verified: user.profile.verified_address().is_some() }, user))

@@ -76,6 +76,22 @@ impl Decision for LogIn {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Passed, LoginFault> {
+        // A node that may lack the current password checks none, so that the attempt does not count.
+        if !on.state.may(Activity::Validate) {
+            return Err(LoginFault::NotReady.into());
+        }
+        self.authenticate(on).map_err(Stop::of_guess)
+    }
+}
+
+/// The credential of a user whose password is kept here, and not in the directory.
+fn password_of<'a>(state: &'a View, name: &str) -> Option<&'a Credential> {
+    state.user(name)?;
+    state.credential(name).filter(|credential| !credential.is_in_directory())
+}
+
+impl LogIn {
+    fn authenticate(&self, on: &Context<'_>) -> Decided<Passed, LoginFault> {
         let (state, typed) = (on.state, self.username.as_str());
         let is_ours = |name: &Arc<str>| password_of(state, name).is_some();
         let named = state.find_named(typed);
@@ -97,15 +113,7 @@ impl Decision for LogIn {
             (None, None) => Err(self.fail(on, LoginFault::BadCredentials)),
         }
     }
-}
 
-/// The credential of a user whose password is kept here, and not in the directory.
-fn password_of<'a>(state: &'a View, name: &str) -> Option<&'a Credential> {
-    state.user(name)?;
-    state.credential(name).filter(|credential| !credential.is_in_directory())
-}
-
-impl LogIn {
     /// The user with this login name, if the password is right. An unknown name costs the same work, so that the time does not reveal it.
     fn check(&self, on: &Context<'_>, name: &str) -> Result<Option<Sub>, Stop<LoginFault>> {
         let user = on.state.user(name).filter(|user| !user.is_disabled && password_of(on.state, name).is_some());

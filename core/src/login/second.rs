@@ -264,7 +264,8 @@ impl Decision for ShowSecondFactor {
         let (changes, ways) = match &self.proof {
             FactorProof::Code(typed) => {
                 // The factor may have been set up on another node a moment ago.
-                let newer = || Stop::Missing(on.state.newer(DataKey::User(user.clone())), LoginFault::WrongCode);
+                let newer =
+                    || Stop::Missing(on.state.newer(DataKey::User(user.clone())), LoginFault::WrongCode).of_guess();
                 let used = halfway.spend(on, typed).ok_or_else(newer)?;
                 (vec![used], vec![first.as_str(), amr::CODE, amr::SEVERAL])
             }

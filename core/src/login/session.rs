@@ -128,7 +128,7 @@ pub enum SessionFault {
     #[error("{0}")]
     Void(&'static str),
     /// This node does not know yet which sessions ended while it was away.
-    #[error("this node is still starting and has not yet synced session revocations")]
+    #[error("this node is not ready and may lack session revocations")]
     NotYet,
 }
 

@@ -190,7 +190,7 @@ impl<'a> PendingRequest<'a> {
         let (view, unknown) = (on.state, DeviceFault::Unknown);
         let entry = UserCode::parse(typed).ok_or(unknown)?.entry();
         let (Some(found), Some(expiry)) = (view.device_request(&entry), view.entries.expiry(&entry)) else {
-            return Err(Stop::Missing(view.newer(DataKey::Entry(entry)), unknown));
+            return Err(Stop::Missing(view.newer(DataKey::Entry(entry)), unknown).of_guess());
         };
         let request = match found {
             _ if view.has_expired(expiry, on.now.wall) => return Err(unknown.into()),

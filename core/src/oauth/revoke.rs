@@ -8,7 +8,7 @@ use super::verify::{Flaw, Presented, Proof, verify};
 use super::{OAuthError, Presentation, password_login};
 use crate::ask::{Change, Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, MissingData, Subject};
+use crate::state::{DataKey, MissingData, Subject, WriteKind};
 
 /// `POST /revoke`, for the client that the token was issued to. Afterwards the token is void on every node, or it never came from this cluster.
 #[derive(Debug)]
@@ -71,6 +71,10 @@ impl Question for Revoke {
     type Answer = Result<(), OAuthError>;
 
     const NAME: &'static str = "revoke";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.presentation.audit_name()

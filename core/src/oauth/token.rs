@@ -169,7 +169,10 @@ fn unsupported() -> OAuthError {
 /// clock jumps.
 pub(super) fn signer(view: &View, now: Now) -> Result<&Signer, OAuthError> {
     if !view.may(Activity::Issue(now)) {
-        return Err(OAuthError::temporarily_unavailable("this node is not ready"));
+        let has_jumped = !view.trusts(now);
+        let cause =
+            if has_jumped { "this node's clock has jumped: try again later" } else { "this node is not ready" };
+        return Err(OAuthError::temporarily_unavailable(cause));
     }
     view.signer.as_ref().ok_or_else(|| OAuthError::temporarily_unavailable("this node has no active signing key yet"))
 }

@@ -49,7 +49,7 @@ pub enum BearerError {
     #[error("{}", OAuthError::from(*.0).description)]
     BadProof(BadProof),
     /// This node cannot validate tokens yet.
-    #[error("this node is still starting and has not yet synced token revocations")]
+    #[error("this node is not ready and may lack token revocations")]
     NotYet,
 }
 

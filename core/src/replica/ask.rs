@@ -13,7 +13,7 @@ use crate::ask::{
 };
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, MissingData, Names, View};
+use crate::state::{Activity, EntryId, LookupQuorum, MissingData, Names, View, WriteKind};
 use crate::time::Wall;
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
@@ -28,6 +28,9 @@ const IN_REACH: WriteConcern = WriteConcern { holders: Holders::Reachable, withi
 /// The write concern for changes that must come before a decision: a majority of all nodes holds them. An app waits this long for its
 /// tokens without trying again.
 const BY_MOST: WriteConcern = WriteConcern { holders: Holders::Majority, within: CLAIM_TIMEOUT };
+
+const ONLY_RESTRICTIONS: &str = "this node's data is unconfirmed, so it accepts only restrictions such as `symbolon \
+                                 user disable`: see `symbolon status`, or use another node";
 
 /// A question that is not decided yet.
 #[derive(Debug)]
@@ -61,46 +64,48 @@ impl Replica {
         question: Box<dyn AnyQuestion>,
         concern: Option<WriteConcern>,
     ) {
-        match self.admit(&actor) {
-            Ok(()) => {
-                self.decide(call, OpenQuestion { actor, question, concern, known: Known::default(), delays: 0 })
-            }
-            Err(why) => self.answer(call, Err(why), Default::default()),
+        match self.journal.is_full() || self.questions.is_full() {
+            true => self.answer(call, Err(Unavailable::Busy), Default::default()),
+            false => self.decide(call, OpenQuestion { actor, question, concern, known: Known::default(), delays: 0 }),
         }
     }
 
-    /// Whether there is room for one more question. An unconfirmed database cannot authorize anyone, so only the operator
-    /// is admitted then.
-    fn admit(&self, actor: &Actor) -> Result<(), Unavailable> {
-        if self.is_recovering() && *actor != Actor::Operator {
-            return Err(Unavailable::Down(
-                "this node's database was lost or restored, and is not confirmed yet".into(),
-            ));
+    /// Checks that this node may make these changes now.
+    fn may_make(&self, asked: &OpenQuestion, changes: &[Change]) -> Result<(), Unavailable> {
+        let has_timestamp = |change: &Change| {
+            !matches!(change, Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Resume(_))
+        };
+        let kind = match changes.iter().any(has_timestamp) {
+            true => asked.question.write_kind().min(WriteKind::Restriction),
+            false => WriteKind::Recovery,
+        };
+        if !changes.is_empty() && !self.journal.durable().may(Activity::Write(kind)) {
+            return Err(self.unavailable());
         }
-        let full = self.journal.is_full() || self.questions.is_full();
-        if full { Err(Unavailable::Busy) } else { Ok(()) }
+        match kind == WriteKind::Recovery || self.clock.is_vouched(&self.gossip) {
+            true => Ok(()),
+            false => Err(Unavailable::Down("no peer has confirmed this node's clock yet".into())),
+        }
     }
 
-    /// Checks that this node may make these changes now. Peers can be pinned, and statements about members made, while the clock is in
-    /// doubt, because only peers can confirm the clock.
-    fn may_make(&self, changes: &[Change]) -> Result<(), Unavailable> {
-        let is_stamped =
-            changes.iter().any(|change| !matches!(change, Change::Pin(_) | Change::Say(..) | Change::Tell(_)));
-        match self.journal.failure() {
-            _ if changes.is_empty() => Ok(()),
-            Some(reason) => Err(Unavailable::Down(reason.clone())),
-            None if is_stamped && self.clock.is_doubtful() => {
-                Err(Unavailable::Down("this node's clock may be wrong: check its time synchronization".into()))
+    /// The error for a request that the node's condition forbids.
+    fn unavailable(&self) -> Unavailable {
+        Unavailable::Down(match self.journal.failure() {
+            Some(reason) => reason.clone(),
+            None if self.clock.is_doubtful() => {
+                "this node's clock may be wrong: check its time synchronization".into()
             }
-            None if is_stamped && !self.clock.is_vouched(&self.gossip) => {
-                Err(Unavailable::Down("no peer has confirmed this node's clock yet".into()))
-            }
-            None => Ok(()),
-        }
+            None if self.is_recovering() || self.is_absent() => ONLY_RESTRICTIONS.into(),
+            None => "this node is not ready".into(),
+        })
     }
 
     /// Decides a question on the newest state, or starts what it has to wait for.
     pub(super) fn decide(&mut self, call: CallId, mut asked: OpenQuestion) {
+        // Only the operator's authority does not depend on the replicated state.
+        if asked.actor != Actor::Operator && !self.journal.durable().may(Activity::Validate) {
+            return self.answer(call, Err(Unavailable::Down("this node is not ready".into())), Default::default());
+        }
         let state = self.newest();
         let context = Context { state: &state, known: &asked.known, now: self.clock.now(), crypto: &self.crypto };
         let outcome = asked.question.decide_any(&context);
@@ -160,10 +165,7 @@ impl Replica {
     ) {
         match found {
             PullResult::Newer => self.decide(call, asked),
-            // A consent is the exception: if no peer can report what a person allowed, the person is asked again.
-            PullResult::Unheard
-                if !matches!(wanted.thing, DataKey::Consent(_)) && !mutants::on(Mutant::UnheardIsNo) =>
-            {
+            PullResult::Unheard if wanted.quorum != LookupQuorum::None && !mutants::on(Mutant::UnheardIsNo) => {
                 self.answer(call, Err(Unavailable::Unheard), Default::default());
             }
             PullResult::Nowhere | PullResult::Unheard => {
@@ -175,7 +177,7 @@ impl Replica {
 
     /// Makes changes that a majority has to hold before a question is decided again.
     fn have_most_hold(&mut self, call: CallId, asked: OpenQuestion, changes: Vec<Change>) {
-        if let Err(why) = self.may_make(&changes) {
+        if let Err(why) = self.may_make(&asked, &changes) {
             return self.answer(call, Err(why), Default::default());
         }
         let (mut basis, touched) = (Basis::default(), self.touched_by(&asked, &changes));
@@ -194,7 +196,7 @@ impl Replica {
     /// Makes the changes of an answer, which leaves when they are durable. An answer without changes waits too if it was decided on data
     /// that is still being written.
     fn carry_out(&mut self, call: CallId, asked: &OpenQuestion, answer: AnyAnswer, changes: Vec<Change>) {
-        if let Err(why) = self.may_make(&changes) {
+        if let Err(why) = self.may_make(asked, &changes) {
             return self.answer(call, Err(why), Default::default());
         }
         // The answer waits until reachable peers know that the grant has ended. So a client with a stolen code or token learns that it is
@@ -286,6 +288,10 @@ impl Replica {
             Change::AcceptDatabase => {
                 self.accept_database(self.clock.wall());
                 (basis.cells, basis.entries, basis.record) = (true, true, true);
+            }
+            Change::Resume(peer) => {
+                self.stop_waiting_for_peers(peer);
+                basis.local = true;
             }
             Change::Pin(peer) => {
                 self.gossip.meet(peer.node, &peer.address, self.clock.tick());

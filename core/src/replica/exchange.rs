@@ -8,7 +8,7 @@ use super::{CallId, Destination, Effect, Endpoint, ExchangeId, Fact, Replica};
 use crate::crdt::{Incarnation, NodeId};
 use crate::envelope::Purpose;
 use crate::fault::Reject;
-use crate::gossip::{BrokenOff, Comparison, Incoming, Local, Peer};
+use crate::gossip::{BrokenOff, Comparison, Incoming, Local, Peer, Sent};
 use crate::mutants::{self, Mutant};
 use crate::state::NodeRecord;
 use crate::time::{Tick, Wall};
@@ -39,6 +39,9 @@ impl Replica {
             return self
                 .refuse_frame(call, &Rejected { from: Some(from), reason: Reject::NotAdmitted, proven: None });
         }
+        if packet.purpose != Purpose::Sync && self.recovery.is_verifying_members() {
+            return self.out.push(Effect::Reply { call, outcome: Err(Reject::Unavailable) });
+        }
         if packet.purpose == Purpose::Claim {
             return self.answer_claim(call, from, &packet);
         }
@@ -50,10 +53,14 @@ impl Replica {
             return self.answer_wrapping_question(call, from, &packet);
         }
         let nonce = packet.nonce;
-        let taken = message::decode(&packet.body).and_then(|body| match body {
-            Body::Message(message) => self.take_round(from, Incarnation(packet.incarnation), *message),
-            Body::Refusal(_) => Err(Reject::Mismatched),
-        });
+        let taken = match message::decode(&packet.body) {
+            Ok(Body::Message(message)) if message.is_membership_only || self.recovery.is_verifying_members() => {
+                return self.answer_with_membership(call, from, nonce, *message);
+            }
+            Ok(Body::Message(message)) => self.take_round(from, Incarnation(packet.incarnation), *message),
+            Ok(Body::Refusal(_)) => Err(Reject::Mismatched),
+            Err(reason) => Err(reason),
+        };
         match taken {
             Ok(comparison) => {
                 if let Some(peer) = self.gossip.peers.get_mut(&from) {
@@ -115,8 +122,16 @@ impl Replica {
             Body::Message(message) => *message,
         };
         if drifts {
-            self.refuse_clock_of(peer, true);
+            // The peer accepted the request, so one of the clocks has jumped since.
+            let now = self.clock.tick();
+            self.gossip.peers.entry(peer).and_modify(|peer| peer.vote_against_clock(false, now));
             return Err(proven(Reject::ClockDrift));
+        }
+        if message.is_membership_only || self.recovery.is_verifying_members() {
+            self.gossip.arrived(peer, exchange, self.clock.tick());
+            self.note_success(peer);
+            self.take_membership(peer, message);
+            return Ok(());
         }
         let comparison = self.take_round(peer, Incarnation(packet.incarnation), message).map_err(proven)?;
         self.journal.hold(Held::RoundEnd { peer, exchange, comparison });
@@ -130,14 +145,6 @@ impl Replica {
         let budget = self.journal.durable().config.gossip.max_clock_drift;
         let earliest = self.clock.wall().before(self.clock.tick().since(asked)).before(budget);
         made < earliest || made > self.clock.wall().after(budget)
-    }
-
-    /// Records whether the clocks of a peer and of this node differ too much. Only a reply can prove that: a request may
-    /// have been delayed on its way.
-    fn refuse_clock_of(&mut self, peer: NodeId, refused: bool) {
-        if let Some(peer) = self.gossip.peers.get_mut(&peer) {
-            peer.refuse_clock(refused);
-        }
     }
 
     pub(super) fn exchange_failed(&mut self, exchange: ExchangeId, reason: Option<Reject>) {
@@ -156,8 +163,7 @@ impl Replica {
         self.gossip.failed(peer, &config.gossip, self.clock.tick());
         self.note(Fact::RoundFailed { with: peer, reason });
         self.note_failure(peer, reason);
-        let told_all = self.gossip.peers.get(&peer).is_none_or(|peer| peer.has_told_all(self.journal.durable()));
-        self.questions.note_lost(peer, !told_all && !mutants::on(Mutant::PartCountsAsAnswer));
+        self.questions.note_lost(peer, self.awaits_changes_of(peer));
     }
 
     /// Processes one half of a round. All of it is checked before any of it is merged. The next message to the peer waits
@@ -178,7 +184,6 @@ impl Replica {
         if let Some(None) = complete {
             self.note(Fact::PutOff { from });
         }
-        self.refuse_clock_of(from, false);
         self.take_records(from, records);
         self.take_arrivals(from, heard.arrivals);
         if let Some(complete) = complete.flatten() {
@@ -209,13 +214,20 @@ impl Replica {
     /// Handles a signed refusal from a peer.
     fn refused(&mut self, from: NodeId, drifts: bool, refusal: FrameRefusal) {
         self.round_failed(from, Some(refusal.reason));
-        match (refusal.reason, refusal.record) {
-            (Reject::Superseded, Some((raw, signature))) => self.meet_evidence(from, &raw, signature),
-            (Reject::Superseded, None) => {}
-            (_, _) => self.refuse_clock_of(from, true),
+        // Only a reply can prove that the clocks differ: a request may have been delayed on its way.
+        match (self.gossip.peers.get_mut(&from), self.clock.tick()) {
+            (Some(peer), now) if drifts || refusal.reason == Reject::ClockDrift => {
+                peer.vote_against_clock(!refusal.is_clock_unproven, now);
+            }
+            // The peer's clock was fast, and it accepts requests again once its correction is confirmed.
+            (Some(peer), now) if refusal.reason == Reject::Stale => {
+                peer.note_contact(now);
+                peer.urgent = true;
+            }
+            _ => {}
         }
-        if drifts {
-            self.refuse_clock_of(from, true);
+        if let (Reject::Superseded, Some((raw, signature))) = (refusal.reason, refusal.record) {
+            self.meet_evidence(from, &raw, signature);
         }
         self.judge_readiness();
     }
@@ -230,7 +242,7 @@ impl Replica {
             peer.compare(local, comparison);
             let (message, sent) = peer.compose(local);
             peer.presume(local, sent);
-            Some(Message { answers: Some(nonce), ..message })
+            Some(Message { answers: Some(nonce), is_absent: replica.is_absent(), ..message })
         });
         self.after_comparison(node);
         if self.questions.awaits_holders() {
@@ -303,12 +315,15 @@ impl Replica {
         if !self.journal.durable().pinned.contains_key(&node) {
             return; // The peer's pin is not durable yet. No request is sent, so no round has failed.
         }
-        let half = self.with_local(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose(local)));
+        let half = match self.recovery.is_verifying_members() {
+            true => Some((self.membership_message(None), Sent::default())),
+            false => self.with_local(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose(local))),
+        };
         let Some((message, carries)) = half else {
             return;
         };
         let held = self.journal.durable().clone();
-        let sealed = self.seal_message(node, Purpose::Sync, &message);
+        let sealed = self.seal_message(node, Purpose::Sync, &Message { is_absent: self.is_absent(), ..message });
         let Some(((frame, nonce), to)) = sealed.zip(self.destination(node)) else {
             return self.round_failed(node, None);
         };
@@ -321,7 +336,7 @@ impl Replica {
         Some(Destination { node, address: self.gossip.peers.get(&node)?.address.clone() })
     }
 
-    fn seal_message(&self, to: NodeId, purpose: Purpose, message: &Message) -> Option<(Vec<u8>, Nonce)> {
+    pub(super) fn seal_message(&self, to: NodeId, purpose: Purpose, message: &Message) -> Option<(Vec<u8>, Nonce)> {
         self.seal(to, purpose, message::encode_message(message))
     }
 
@@ -336,7 +351,7 @@ impl Replica {
             kinds: view.entry_kinds(),
             marks: &marks,
             alarmed: !self.gossip.stats.alarms.is_empty(),
-            awaits_confirmation: self.recovery.awaited_since().is_some(),
+            awaits_confirmation: self.recovery.awaited_since().is_some() || self.is_absent(),
             now: self.clock.tick(),
             view: &view,
         };

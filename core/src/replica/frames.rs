@@ -67,7 +67,8 @@ impl Replica {
         let signed = told.and_then(|(from, answers)| {
             let evidence = self.journal.durable().nodes.get(&from).filter(|_| rejected.reason == Reject::Superseded);
             let record = evidence.map(|record| (record.raw.clone(), record.signature));
-            let refusal = FrameRefusal { reason: rejected.reason, answers, record };
+            let is_clock_unproven = rejected.reason != Reject::Superseded && !self.clock.is_proven();
+            let refusal = FrameRefusal { reason: rejected.reason, answers, record, is_clock_unproven };
             self.seal(from, Purpose::SyncReply, message::encode(&Body::Refusal(refusal)))
         });
         let outcome = signed.map(|(frame, _)| frame).ok_or(rejected.reason);

@@ -72,7 +72,7 @@ impl Replica {
     }
 
     fn is_of_this_process(&self, replica: ReplicaId) -> bool {
-        self.members.began_as(replica.incarnation) || replica.incarnation == self.journal.replica_id().incarnation
+        self.members.has_used(replica.incarnation)
     }
 
     /// Returns true if a time certainly lies after the start of this process, even if clocks differ by as much as they may. An earlier

@@ -7,14 +7,16 @@ use std::time::Duration;
 use imbl::OrdMap;
 
 use super::boot::fresh_incarnation;
-use super::parts::{Clock, Frames, Held, Journal, Members, Questions, Recovery, Rewrite, Signing, Upkeep, Wrapping};
+use super::parts::{
+    Absence, Clock, Frames, Held, Journal, Members, Questions, Recovery, Rewrite, Signing, Upkeep, Wrapping,
+};
 use super::recovered::Loaded;
 use super::{Effects, Fact, IdentityKeys, Replica};
 use crate::config::{Config, MAX_INCARNATIONS, MAX_LOCAL_SECTIONS, OPEN_INCARNATIONS, RECORD_RENEWAL};
 use crate::crdt::{DottedStore, ExpiringMap, Hlc, Incarnation, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{Crypto, JwsAlgorithm};
 use crate::envelope::Envelope;
-use crate::gossip::{Gossip, Peer};
+use crate::gossip::Gossip;
 use crate::mutants::{self, Mutant};
 use crate::state::{
     Aliases, Identity, NodeRecord, PinnedPeer, Readiness, SettingsIndex, Unconfirmed, View, WrappingKeys,
@@ -65,7 +67,7 @@ impl Replica {
         now: Now,
     ) -> Replica {
         let recovery = Recovery::at_boot(&loaded, keys.node(), &config, now.tick);
-        let Loaded { cells, marks, records, former, pinned, entries, statements, secrets, meta, .. } = loaded;
+        let Loaded { cells, marks, records, former, pinned, entries, purged, statements, secrets, meta, .. } = loaded;
         let known = records.get(&keys.node()).map_or(Incarnation(0), |own| own.incarnation);
         let incarnation = fresh_incarnation(meta.incarnation.max(known), now.wall, &crypto);
         let gossip = acquainted(seed, &config, &pinned, &records, now);
@@ -77,8 +79,8 @@ impl Replica {
         let stamped = latest_own_stamp(&head);
         let cluster = config.cluster_id();
         let mut replica = Replica {
-            journal: Journal::new(head, marks, crypto.clone(), keys.clone(), cluster),
-            clock: Clock::new(now, stamped, meta.clock),
+            journal: Journal::new(head, marks, purged, crypto.clone(), keys.clone(), cluster),
+            clock: Clock::new(now, stamped, &meta),
             frames: Frames::new(envelope, crypto.clone(), keys.clone(), cluster, now.wall),
             gossip,
             signing: Signing::default(),
@@ -88,6 +90,7 @@ impl Replica {
             forwarded_claims: Default::default(),
             members: Members::new(incarnation, statements),
             recovery,
+            absence: Absence::at_boot(meta.active_at, now.tick),
             upkeep: Upkeep::new(now.tick),
             crypto,
             keys,
@@ -156,7 +159,13 @@ impl Replica {
             return;
         }
         let known = by.max(self.journal.head().identity.incarnation);
-        self.journal.begin_incarnation(fresh_incarnation(known, self.clock.wall(), &self.crypto));
+        self.continue_as(fresh_incarnation(known, self.clock.wall(), &self.crypto));
+    }
+
+    /// Starts another incarnation within this process.
+    pub(super) fn continue_as(&mut self, incarnation: Incarnation) {
+        self.members.note_incarnation(incarnation);
+        self.journal.begin_incarnation(incarnation);
         self.journal.rewrite_record(0);
     }
 
@@ -194,8 +203,10 @@ impl Replica {
         if self.journal.has_failed() || self.clock.is_doubtful() {
             return;
         }
+        self.finish_verifying_members();
         self.advance_recovery();
         self.catch_up();
+        self.record_activity();
         self.close_incarnations();
         if self.clock.tick().since(self.journal.durable().read.tick) >= READING {
             self.journal.republish(self.clock.now());
@@ -237,28 +248,6 @@ impl Replica {
         };
         let has_all_keys = !self.signing.has_upcoming() && !JwsAlgorithm::FURTHER.iter().any(lacks);
         view.readiness.is_ready() && self.wrapping.rests() && has_all_keys
-    }
-
-    /// A node has caught up when an unmarked peer has held the same data at some time since the node started, or when no
-    /// peer that can be reached has more to offer. A node with users to import also waits for that import.
-    fn catch_up(&mut self) {
-        if self.journal.head().is_caught_up || self.journal.number() == 0 || self.is_recovering() {
-            return;
-        }
-        let is_supported = self.supports_recovery();
-        let is_marked = |peer: &Peer| is_supported && self.journal.durable().mark_of(peer.node).is_some();
-        let agrees = |peer: &Peer| peer.has_agreed() && !peer.is_ahead(self.journal.durable());
-        let is_source = |peer: &Peer| match self.recovery.awaited_since() {
-            Some(_) if is_supported => false,
-            _ => (agrees(peer) && !is_marked(peer)) || peer.has_confirmed(self.clock.woke()),
-        };
-        let is_exhausted = |peer: &Peer| !peer.is_reachable() || (is_marked(peer) && agrees(peer));
-        let peers = || self.gossip.peers.values();
-        if peers().any(is_source) || peers().all(is_exhausted) {
-            self.journal.catch_up(self.clock.now());
-            self.advance_recovery();
-            self.judge_readiness();
-        }
     }
 
     /// Closes old incarnations of this node once there are many, so that version vectors stay short however often it boots. Only the node

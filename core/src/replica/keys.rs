@@ -135,7 +135,9 @@ impl Replica {
     /// restored from a backup, only the peers know which of its keys were retired since.
     fn settle_in(&mut self) {
         let agrees = |peer: &Peer| peer.agrees_on_records(self.journal.record_digest());
-        let may_settle = || self.gossip.peers.values().any(agrees) || self.situation().is_alone();
+        let may_settle = || {
+            self.gossip.peers.values().any(agrees) || self.situation().is_alone() || self.is_back_from_short_stop()
+        };
         if !self.signing.is_settled() && self.journal.number() > 0 && may_settle() {
             self.signing.settle();
             self.journal.touch_keys();

@@ -6,6 +6,8 @@
 mod arbiter;
 mod ask;
 mod boot;
+mod catch_up;
+mod clock_repair;
 mod effect;
 mod event;
 mod exchange;
@@ -27,6 +29,7 @@ pub mod recording;
 mod recovered;
 mod recovery;
 mod release;
+mod restored_members;
 mod roster;
 mod stats;
 mod token_keys;
@@ -50,7 +53,8 @@ use crate::gossip::Gossip;
 use crate::state::View;
 use crate::time::{Now, Tick};
 use parts::{
-    Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, Questions, Recovery, Signing, Upkeep, Wrapping,
+    Absence, Clock, ForwardedClaims, Frames, Journal, Members, OpenCodes, Questions, Recovery, Signing, Upkeep,
+    Wrapping,
 };
 
 /// The pure state machine. It consists of parts that own their fields: see `parts`.
@@ -76,6 +80,7 @@ pub struct Replica {
     members: Members,
     /// The `unconfirmed` mark, and the import of the users file.
     recovery: Recovery,
+    absence: Absence,
     /// The schedule of maintenance.
     upkeep: Upkeep,
     /// The effects of this event so far.

@@ -7,14 +7,20 @@ use super::ask::OpenQuestion;
 use super::parts::{Pull, PullResult};
 use super::{CallId, Replica};
 use crate::config::PULL_PEERS;
-use crate::crdt::NodeId;
+use crate::crdt::{Hlc, NodeId};
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, MissingData};
+use crate::state::{DataKey, LookupQuorum, MissingData};
 
 impl Replica {
     /// Asks a few peers, or all, for the data that a question lacks.
     pub(super) fn look_up(&mut self, call: CallId, wanted: MissingData, asked: OpenQuestion) {
         let now = self.clock.tick();
+        // A client retries after a 503, but gives up if it is rejected. So a brief isolation must not make it unknown.
+        let is_unknown_client = matches!(wanted.thing, DataKey::Client(_)) && wanted.seen == Hlc::default();
+        let was_connected =
+            self.gossip.peers.values().any(|peer| peer.has_recent_contact(self.journal.durable(), now));
+        let wanted =
+            if is_unknown_client && was_connected { wanted.with_quorum(LookupQuorum::AtLeastOne) } else { wanted };
         let is_bare = !matches!(wanted.thing, DataKey::WrappingKey(_));
         // `wanted` refers to the newest state. The durable one may still contain a cell that is being dropped.
         if self.newest().has(&wanted) {
@@ -32,7 +38,19 @@ impl Replica {
                 peer.ask_soon(matches!(wanted.thing, DataKey::TokenKey(_)), now);
             }
         }
-        self.questions.look_up(Pull::new(call, asked, wanted, awaited, now));
+        let is_dead = |node: &NodeId| {
+            self.gossip.peers.get(node).is_some_and(|peer| peer.is_timing_out(now)) && !self.awaits_changes_of(*node)
+        };
+        let dead: Vec<NodeId> = awaited.iter().copied().filter(is_dead).collect();
+        let mut pull = Pull::new(call, asked, wanted, awaited, now);
+        pull.skip(&dead);
+        self.questions.look_up(pull);
+    }
+
+    /// Returns true if a peer has announced changes that are missing here, and may still send them.
+    pub(super) fn awaits_changes_of(&self, node: NodeId) -> bool {
+        let peer = self.gossip.peers.get(&node).filter(|_| !mutants::on(Mutant::PartCountsAsAnswer));
+        peer.is_some_and(|peer| peer.has_pending_changes(self.journal.durable(), self.clock.tick()))
     }
 
     /// The nodes that have to answer before something counts as missing everywhere.

@@ -44,12 +44,13 @@ impl Replica {
     /// began at least a heartbeat ago.
     pub(super) fn is_unjoined(&self) -> bool {
         let had_time = self.clock.tick().since(self.clock.woke()) >= self.journal.head().config.gossip.heartbeat;
-        had_time && self.gossip.peers.values().any(Peer::answers) && !self.gossip.peers.values().any(Peer::has_spoken)
+        let answers = |peer: &Peer| peer.answers() && !peer.refuses_clock();
+        had_time && self.gossip.peers.values().any(answers) && !self.gossip.peers.values().any(Peer::has_spoken)
     }
 
     /// The name of a peer, or its address while its record is unknown.
-    fn name_of(&self, node: NodeId) -> Arc<str> {
-        let name = self.journal.durable().nodes.get(&node).map(|record| record.name.clone());
+    pub(super) fn name_of(&self, node: NodeId) -> Arc<str> {
+        let name = self.journal.head().nodes.get(&node).map(|record| record.name.clone());
         name.or_else(|| Some(self.gossip.peers.get(&node)?.address.clone())).unwrap_or_default()
     }
 }

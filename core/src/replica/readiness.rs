@@ -1,65 +1,85 @@
-//! Decides whether this node may serve, and says why not. While its clock is in doubt, the node accepts no writes, issues no tokens,
-//! reports the reason and waits for its peers to confirm the clock. So a node with a wrong clock harms only itself.
+//! Determines why this node is not ready, and which alarms it raises. [`View::may`](crate::state::View::may) decides
+//! what the node still does for each reason.
 
-use super::parts::{Doubts, MAX_ENTRY_AHEAD, is_confirmed};
+use super::parts::Doubts;
 use super::{Fact, Replica};
-use crate::ask::Change;
-use crate::crdt::Epoch;
+use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
-use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{Readiness, Subject};
-use crate::time::{Now, Wall};
+use crate::state::Readiness;
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
 const UNCONFIRMED: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
                            restore a backup with `symbolon restore`, or accept the current data with `symbolon node accept-database`";
 
+const LONG_ABSENCE: &str = "this node was off for longer than gossip.max_absence_s and may lack revocations: start another \
+                            member, or serve the current data with `symbolon node resume`";
+const CLOCK_FAR_BEHIND: &str = "the system clock is more than a day behind this node's last write: correct the clock \
+                                or, if it is right, restart with `symbolon serve --accept-clock`";
+const REVOCATIONS_DELETED: &str = "this node has deleted revocations that have not expired by the system clock: \
+                                   correct the clock or, if it is right, restart with `symbolon serve \
+                                   --accept-clock`, which revokes all sessions, grants, consents, links, API tokens \
+                                   and app passwords";
+const KEY_PENDING: &str =
+    "one of this node's signing keys is not active yet: it is being generated or replicated to peers";
+const KEY_UNSETTLED: &str = "this node waits up to two heartbeats for a peer to confirm that its signing keys were \
+                             not withdrawn while it was off";
+
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Against {
     store: bool,
     starting: bool,
     clock: Doubts,
+    /// The entries that a fast clock purged are not durably restored yet.
+    purged_early: bool,
+    clock_tie: bool,
     signing_key: bool,
+    unsettled: bool,
     wrapping_key: bool,
     behind_peers: bool,
     unconfirmed: bool,
+    absent: bool,
     out: bool,
     shut_out: bool,
     other_secret: bool,
     unjoined: bool,
     impersonated: bool,
     doubled: bool,
-    /// The number of peers that lack a capability that is in use.
-    outdated: usize,
+    /// The names of the peers that lack a capability that is in use.
+    outdated: String,
+    /// The names of the peers whose membership statements a restored node waits for.
+    unanswered: String,
+    /// The names of the peers that became unreachable before they sent the changes that they had announced.
+    undelivered: String,
 }
 
 impl Against {
     /// The name and a description of each existing obstacle. `failure` is the reason why the store failed.
-    fn reasons(self, failure: &str) -> Vec<(&'static str, String)> {
+    fn reasons(&self, failure: &str) -> Vec<(&'static str, String)> {
         let beyond = |what: &str| format!("{what}, by more than max_clock_drift");
+        let behind = match self.clock {
+            Doubts { deleted_early: true, .. } => REVOCATIONS_DELETED.into(),
+            Doubts { far_behind: true, .. } => CLOCK_FAR_BEHIND.into(),
+            _ => beyond("the system clock is behind the timestamps of this node's own changes"),
+        };
+        // A jump already explains why the clock is behind, unless the operator may have to act.
+        let is_behind = ((self.clock.behind || self.purged_early) && !self.clock.jumped)
+            || self.clock.far_behind
+            || self.clock.deleted_early;
         let all = [
             (self.store, "store", format!("the database no longer accepts writes: {failure}")),
             (self.starting, "starting", "this node is starting, and its first database write is in progress".into()),
-            (self.unconfirmed, "unconfirmed", UNCONFIRMED.into()),
+            (self.unconfirmed, "unconfirmed", self.describe_unconfirmed()),
+            (self.absent, "long_absence", LONG_ABSENCE.into()),
             (self.clock.jumped, "clock_jumped", beyond("the system clock jumped relative to the monotonic clock")),
             (
                 self.clock.outvoted,
                 "clock_outvoted",
                 beyond("this node's clock differs from the clocks of a majority of its peers"),
             ),
-            (
-                self.clock.behind,
-                "clock_behind",
-                beyond("the system clock is behind the timestamps of this node's own changes"),
-            ),
-            (
-                self.signing_key,
-                "no_signing_key",
-                "one of this node's signing keys is not active yet: it is being generated or replicated to peers"
-                    .into(),
-            ),
+            (is_behind, "clock_behind", behind),
+            (self.signing_key, "no_signing_key", if self.unsettled { KEY_UNSETTLED } else { KEY_PENDING }.into()),
             (self.wrapping_key, "no_wrapping_key", "this node has no wrapping key yet".into()),
             (
                 self.behind_peers,
@@ -75,12 +95,32 @@ impl Against {
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words)).collect()
     }
 
-    /// Problems that need a person at once, even if the node continues to serve. `nodes` names the outdated peers.
-    fn alarms(self, nodes: &str) -> Vec<(&'static str, String)> {
+    fn describe_unconfirmed(&self) -> String {
+        let nodes = &self.unanswered;
+        match nodes.is_empty() {
+            true => UNCONFIRMED.into(),
+            false => format!(
+                "this node's list of members comes from a backup, and these peers have not confirmed it: {nodes}. \
+                 Start them, name a current member with `symbolon node resume --from NODE` or, if none is left, run \
+                 `symbolon node accept-database`"
+            ),
+        }
+    }
+
+    /// Problems that need a person at once, even if the node continues to serve.
+    fn alarms(&self) -> Vec<(&'static str, String)> {
         let copied = "another process is signing with a copy of this node's identity: expel this node with `symbolon \
              node expel --compromised`";
         let doubled =
             "two members joined with the same invitation: if you recognize only one of them, expel the other";
+        let clock_tie = "this node and its peers disagree about the time, so changes do not replicate between them: \
+                         correct the wrong clock";
+        let nodes = &self.undelivered;
+        let undelivered = format!(
+            "these nodes became unreachable before they sent their latest changes: {nodes}. Start them, or repeat \
+             the changes"
+        );
+        let (nodes, unconfirmed) = (&self.outdated, self.describe_unconfirmed());
         let outdated = format!(
             "these nodes are refused because their version lacks a feature that the cluster uses: {nodes}. Upgrade or \
              expel them"
@@ -88,14 +128,17 @@ impl Against {
         let all = [
             (self.impersonated, "impersonated", copied),
             (self.doubled, "invitation_used_twice", doubled),
-            (self.outdated > 0, "outdated_node", outdated.as_str()),
-            (self.unconfirmed, "unconfirmed", UNCONFIRMED),
+            (!self.outdated.is_empty(), "outdated_node", outdated.as_str()),
+            (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
+            (self.absent, "long_absence", LONG_ABSENCE),
+            (self.clock_tie, "clock_disagreement", clock_tie),
+            (!self.undelivered.is_empty(), "changes_missing", undelivered.as_str()),
         ];
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words.to_owned())).collect()
     }
 
     /// The reason why this node does not take part in its cluster.
-    fn apart(self) -> Option<(&'static str, String)> {
+    fn apart(&self) -> Option<(&'static str, String)> {
         let refused =
             "every reachable peer rejects this node: pin it on those peers and add it to their gossip.allowed_nodes";
         let unjoined = "peers are reachable, but this node has not synchronized with any of them";
@@ -111,31 +154,17 @@ impl Against {
 }
 
 impl Replica {
-    /// Sets the time for the current event.
-    pub(super) fn pass_time(&mut self, now: Now) {
-        let was_doubtful = self.clock.is_doubtful();
-        if self.clock.pass(now, self.journal.head().config.gossip.max_clock_drift) {
-            self.gossip.doubt_clock();
-        }
-        if !self.clock.is_doubtful() {
-            self.journal.note_reading(now);
-        }
-        if was_doubtful != self.clock.is_doubtful() {
-            self.judge_readiness();
-        }
-    }
-
     /// Decides whether this node may serve. The result is published at once, because it is not part of the stored
     /// state.
     pub(super) fn judge_readiness(&mut self) {
-        self.judge_clock();
+        self.review_clock();
+        self.review_absence();
         let against = self.obstacles();
-        if !self.upkeep.note_obstacles(against) {
+        if !self.upkeep.note_obstacles(&against) {
             return; // The obstacles to serving are unchanged, and so are their descriptions.
         }
         let reasons = against.reasons(self.journal.failure().map_or("", |reason| &**reason));
-        let outdated: Vec<&str> = self.journal.head().outdated_peers().map(|record| &*record.name).collect();
-        let readiness = Readiness { reasons, apart: against.apart(), alarms: against.alarms(&outdated.join(", ")) };
+        let readiness = Readiness { reasons, apart: against.apart(), alarms: against.alarms() };
         let Some(former) = self.journal.set_readiness(&readiness, self.clock.now()) else { return };
         if former.reasons != readiness.reasons {
             let names = readiness.reasons.iter().map(|(name, _)| *name).collect();
@@ -147,10 +176,16 @@ impl Replica {
     }
 
     fn obstacles(&self) -> Against {
+        let (view, now) = (self.journal.durable(), self.clock.tick());
+        let undelivered = self.gossip.peers.values().filter(|peer| peer.has_lost_changes(view, now));
         Against {
             store: self.journal.has_failed(),
             starting: self.journal.number() == 0,
             clock: self.clock.doubts(),
+            purged_early: self.is_premature(view.entries.mark()),
+            clock_tie: self.clock.is_tied(),
+            unsettled: !self.signing.is_settled(),
+            absent: self.is_absent() && !self.is_recovering(),
             signing_key: self.lacks_signing_key(),
             wrapping_key: self.journal.durable().wrapping.sealing().is_none(),
             behind_peers: !self.journal.head().is_caught_up && !self.is_recovering(),
@@ -158,11 +193,18 @@ impl Replica {
             out: self.is_out() && !mutants::on(Mutant::OutStaysReady),
             shut_out: self.is_shut_out(),
             other_secret: self.has_other_secret(),
-            unjoined: self.is_unjoined() && !self.clock.is_doubtful(), // A wrong clock is the cause, and is named.
+            // Clocks and a restore have their own reasons and alarms.
+            unjoined: self.is_unjoined() && !self.clock.is_doubtful() && !self.recovery.is_verifying_members(),
             impersonated: self.gossip.stats.impersonations > 0,
             doubled: self.journal.head().roster.doubled().is_some(),
-            outdated: self.journal.head().outdated_peers().count(),
+            outdated: self.names_of(self.journal.head().outdated_peers().map(|record| record.node)),
+            unanswered: self.names_of(self.unanswered_peers()),
+            undelivered: self.names_of(undelivered.map(|peer| peer.node)),
         }
+    }
+
+    fn names_of(&self, nodes: impl Iterator<Item = NodeId>) -> String {
+        nodes.map(|node| self.name_of(node)).collect::<Vec<_>>().join(", ")
     }
 
     /// Returns true if this node is no longer a member: it left, was expelled, or was invited only by nodes that are not members
@@ -179,94 +221,5 @@ impl Replica {
         let lacks =
             |algorithm: &JwsAlgorithm| view.config.waits_for_key(*algorithm) && view.jws_signer(*algorithm).is_none();
         view.signer.is_none() || (!self.signing.has_signed() && JwsAlgorithm::FURTHER.iter().any(lacks))
-    }
-
-    /// Handles the operator's confirmation that the clock is right. If the clock was far ahead before, entries may have been purged too
-    /// early, and everything issued now would count as expired. So the purge mark goes back, and everything that was issued until now is
-    /// revoked.
-    pub(super) fn accept_clock(&mut self) {
-        self.clock.accept();
-        self.continue_after_stamps();
-        self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
-        if !self.journal.has_failed() && self.journal.head().entries.mark() > self.clock.wall() {
-            self.journal.lower_purge_mark(self.clock.wall());
-            self.change(Change::cut_off(Subject::Everybody), &mut Default::default());
-        }
-        self.judge_readiness();
-    }
-
-    /// Repairs the state after this node's clock, or most clocks, ran ahead. Peers send back what was purged too early. Entries that a
-    /// wrong clock made to last too long are dropped.
-    fn mend_after_clock_error(&mut self) {
-        let latest = self.journal.head().latest_stamp();
-        if self.gossip.peers.is_empty() {
-            return; // No peer could send purged entries back: the operator has to vouch for the clock.
-        }
-        if self.journal.head().entries.mark() > latest {
-            self.journal.lower_purge_mark(self.clock.wall());
-            self.journal.fall_behind(); // Until this node is in sync with a peer, a revoked token might pass.
-            self.gossip.peers.values_mut().for_each(Peer::forget_agreement);
-        }
-        self.journal.forget_entries_beyond(latest.after(MAX_ENTRY_AHEAD));
-    }
-
-    /// Sets the hybrid clock to the greatest timestamp that a right clock can have made. Later ones come from this node's clock before it
-    /// was corrected, or from somebody who signs in this node's name.
-    fn continue_after_stamps(&mut self) {
-        self.journal.note_reading(self.clock.now());
-        let until = self.journal.head().latest_stamp();
-        let stamps = self.journal.head().cells.iter().flat_map(|(_, cell)| cell.ops()).map(|op| op.hlc);
-        let latest = stamps.filter(|stamp| stamp.wall() <= until).max();
-        self.clock.go_on_after(latest.unwrap_or_default());
-    }
-
-    fn judge_clock(&mut self) {
-        let was_doubtful = self.clock.is_doubtful();
-        self.clock.judge(&self.gossip, self.journal.head().config.gossip.max_clock_drift);
-        let is_ahead = self.clock.last().wall() > self.journal.head().latest_stamp();
-        if !self.clock.is_doubtful() && (was_doubtful || is_ahead) {
-            self.continue_after_stamps();
-        }
-        self.correct_boot_time();
-    }
-
-    /// Recomputes the boot time if the clock was ahead at boot, because frames sent before that time are rejected. Peers must
-    /// confirm the clock first: one that is behind would admit replays of frames from before the boot. An error within
-    /// `max_clock_drift` passes by itself.
-    fn correct_boot_time(&mut self) {
-        let booted = self.clock.wall().before(self.clock.tick().since(self.clock.woke()));
-        let head = self.journal.head();
-        if booted.after(head.config.gossip.max_clock_drift) >= head.booted || mutants::on(Mutant::BootTimeUncorrected)
-        {
-            return;
-        }
-        if !self.clock.is_doubtful() && !self.gossip.peers.is_empty() && is_confirmed(&self.gossip) {
-            self.journal.correct_boot_time(booted, self.clock.now());
-        }
-    }
-
-    /// Purges the expiring entries that have expired by every clock within `max_clock_drift`, in whole epochs, so that all nodes purge the
-    /// same ones. A clock that is far ahead would purge entries that are still needed, so a majority of peers must have confirmed it first.
-    pub(super) fn purge(&mut self) {
-        if !is_confirmed(&self.gossip) {
-            return;
-        }
-        self.mend_after_clock_error();
-        self.sweep_app_passwords();
-        let slack = self.journal.head().config.gossip.max_clock_drift * 2;
-        let over = self.clock.wall().before(slack);
-        self.journal.purge_entries(Wall(Epoch::of(over).start().0.saturating_sub(1)));
-    }
-
-    /// Removes the app passwords that a cutoff revokes. Not every cutoff comes with a permanent mark, so they could
-    /// otherwise become valid again when it is purged.
-    fn sweep_app_passwords(&mut self) {
-        if self.journal.has_failed() || self.clock.is_doubtful() || !self.upkeep.may_sweep(self.clock.wall()) {
-            return;
-        }
-        let revoked: Vec<_> = self.journal.head().cut_off_app_passwords().collect();
-        for cell in revoked {
-            self.remove(cell);
-        }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::boot::BootError;
+use super::parts::PurgedEntries;
 use super::{IdentityKeys, Row, Table};
 use crate::crdt::{
     Cell, Digest, DottedStore, ExpiringMap, Incarnation, Loading, NodeId, ReplicaId, Tally, VersionVector,
@@ -49,6 +50,7 @@ pub(super) struct Loaded {
     pub former: OrdMap<(NodeId, Incarnation), Arc<NodeRecord>>,
     pub pinned: OrdMap<NodeId, Arc<PinnedPeer>>,
     pub entries: ExpiringMap<EntryId>,
+    pub purged: PurgedEntries,
     pub statements: Vec<Vec<u8>>,
     pub secrets: BTreeMap<Vec<u8>, Vec<u8>>,
     pub meta: Meta,
@@ -111,9 +113,21 @@ impl Row {
     /// # Errors
     /// If the row is not the meta row.
     pub fn put_back(self, made: Wall) -> Result<Row, BootError> {
+        self.edit_meta(|meta| Meta { put_back: Some(made), ..meta })
+    }
+
+    /// Marks the meta row of a restored store whose pinned peers also come from a backup.
+    ///
+    /// # Errors
+    /// If the row is not the meta row.
+    pub fn with_restored_members(self) -> Result<Row, BootError> {
+        self.edit_meta(|meta| Meta { has_restored_members: true, ..meta })
+    }
+
+    fn edit_meta(self, edit: impl FnOnce(Meta) -> Meta) -> Result<Row, BootError> {
         let Row { table, key, value } = self;
         let meta = row::read_meta(value.as_deref().unwrap_or_default()).map_err(|fault| bad_row(table, fault))?;
-        Ok(Row { table, key, value: Some(row::meta(&Meta { put_back: Some(made), ..meta })) })
+        Ok(Row { table, key, value: Some(row::meta(&edit(meta))) })
     }
 }
 
@@ -222,8 +236,15 @@ impl Recovered {
             return Err(BootError::Unsound);
         }
         let mut entries = ExpiringMap::new(meta.purge_mark);
+        let deleted_until = meta.deleted_until.unwrap_or(meta.purge_mark);
+        let mut purged = PurgedEntries { deleted_until, ..PurgedEntries::default() };
         for (kind, id, expiry, value) in self.entries {
-            entries.insert(expiry, EntryId::arrived(kind, id, &value, kinds & kind.bit() != 0), value);
+            let id = EntryId::arrived(kind, id, &value, kinds & kind.bit() != 0);
+            if entries.is_expired_for_ever(expiry) {
+                purged.entries.insert(id, (expiry, value));
+            } else {
+                entries.insert(expiry, id, value);
+            }
         }
         let Recovered { marks, records, former, pinned, statements, secrets, imports, has_damaged_copy, .. } = self;
         Ok(Loaded {
@@ -233,6 +254,7 @@ impl Recovered {
             former,
             pinned,
             entries,
+            purged,
             statements,
             secrets,
             meta,

@@ -85,6 +85,7 @@ impl Replica {
     /// Accepts the database as the truth, and revokes everything whose revocation it may lack. The cutoffs are kept for
     /// their full time after `now`.
     pub(super) fn accept_database(&mut self, now: Wall) {
+        self.absence.end(self.clock.now());
         self.recovery.clear_mark();
         self.recovery.stop_waiting();
         for subject in [Subject::Everybody, Subject::Acceptance] {

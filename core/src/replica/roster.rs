@@ -275,6 +275,6 @@ fn remembered_until(now: Wall) -> Wall {
     Wall(now.0 / month_ms * month_ms).after(REMEMBERED)
 }
 
-fn all_statements() -> std::ops::RangeInclusive<EntryId> {
+pub(super) fn all_statements() -> std::ops::RangeInclusive<EntryId> {
     EntryId::new(EntryKind::STATEMENT, [0; 16])..=EntryId::new(EntryKind::STATEMENT, [0xff; 16])
 }

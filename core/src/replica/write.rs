@@ -6,6 +6,7 @@ use super::expulsion_notice::Parting;
 use super::parts::{Closed, Held};
 use crate::crdt::NodeId;
 use crate::state::{CellId, Value};
+use crate::wire::row::Meta;
 
 impl Replica {
     /// Writes a cell in this replica's name.
@@ -35,7 +36,14 @@ impl Replica {
         while let Some(rewrite) = self.journal.take_rewrite() {
             self.sign_record(rewrite);
         }
-        let draft = match self.journal.close(self.clock.last()) {
+        let local = Meta {
+            clock: self.clock.last(),
+            active_at: self.active_at(),
+            is_clock_unverified: self.clock.is_unverified(&self.gossip),
+            has_restored_members: self.recovery.is_verifying_members(),
+            ..Meta::default()
+        };
+        let draft = match self.journal.close(local) {
             Closed::Free(held) => return held.into_iter().for_each(|held| self.release(held)),
             Closed::Refused(held) => return held.into_iter().for_each(|held| self.refuse(held)),
             Closed::Draft(draft) => draft,

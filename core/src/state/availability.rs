@@ -12,24 +12,55 @@ pub enum Activity {
     Validate,
     /// Creating a credential at this time. This also requires keys, a working database and a trusted clock.
     Issue(Now),
+    /// Changing the replicated state.
+    Write(WriteKind),
+}
+
+/// The purpose of a change. A node that accepts one kind also accepts the later ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WriteKind {
+    /// Any change. If it is based on stale data, it can be lost or overwrite newer values.
+    Ordinary,
+    /// A change that only removes access, such as disabling a user.
+    Restriction,
+    /// A change that repairs the node or its membership, such as pinning a peer.
+    Recovery,
 }
 
 impl View {
     /// Returns true if this node may perform `activity`. Otherwise the caller receives 503, or its protocol's
     /// equivalent, and can try another node.
     pub fn may(&self, activity: Activity) -> bool {
+        let mut limits = self.readiness.reasons.iter().map(|(reason, _)| self.limits(reason));
+        let is_current = || self.is_caught_up && !self.is_recovering();
         match activity {
-            Activity::Validate => !self.is_missing_changes() || mutants::on(Mutant::AnswersBehind),
-            Activity::Issue(now) => !self.is_missing_changes() && self.readiness.is_ready() && self.trusts(now),
+            Activity::Validate if mutants::on(Mutant::AnswersBehind) => true,
+            Activity::Validate if mutants::on(Mutant::UnreadyNodeValidates) => is_current(),
+            Activity::Validate => is_current() && limits.all(|(validates, _)| validates),
+            Activity::Issue(now) => is_current() && self.readiness.is_ready() && self.trusts(now),
+            Activity::Write(kind) => limits.all(|(_, writes)| writes.is_some_and(|first| kind >= first)),
         }
     }
 
-    fn is_missing_changes(&self) -> bool {
-        let is_stale = |name: &str| match name {
-            "store" => !self.pinned.is_empty(),
-            "starting" | "clock_jumped" | "clock_behind" | "no_signing_key" | "no_wrapping_key" => false,
-            _ => true,
-        };
-        !self.is_caught_up || self.is_recovering() || self.readiness.reasons.iter().any(|(name, _)| is_stale(name))
+    /// Returns true if this node's data may be arbitrarily old, so that it accepts at most restrictions.
+    pub(crate) fn has_stale_data(&self) -> bool {
+        self.readiness.reasons.iter().any(|(reason, _)| self.limits(reason).1 == Some(WriteKind::Restriction))
+    }
+
+    /// Whether a node that is not ready for this reason validates credentials, and the first kind of change that it
+    /// accepts. It never issues credentials.
+    fn limits(&self, reason: &str) -> (bool, Option<WriteKind>) {
+        match reason {
+            "starting" | "no_signing_key" | "no_wrapping_key" => (true, Some(WriteKind::Ordinary)),
+            "catching_up" | "not_a_member" => (false, Some(WriteKind::Ordinary)),
+            "unconfirmed" if mutants::on(Mutant::UnconfirmedNodeWrites) => (false, Some(WriteKind::Ordinary)),
+            "unconfirmed" | "long_absence" => (false, Some(WriteKind::Restriction)),
+            // Only peers can confirm a clock, so it must be possible to introduce them.
+            "clock_jumped" | "clock_behind" => (true, Some(WriteKind::Recovery)),
+            "clock_outvoted" => (false, Some(WriteKind::Recovery)),
+            // A node without peers has no changes to miss.
+            "store" => (self.pinned.is_empty(), None),
+            _ => (false, None),
+        }
     }
 }

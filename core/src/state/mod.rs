@@ -78,7 +78,7 @@ pub use app_index::AppIndex;
 pub use app_logo::{AppLogo, MAX_APP_LOGO_BYTES};
 pub use app_password::{AppPassword, MAX_APP_PASSWORD_NAME_BYTES, RevocationMarks};
 pub use app_protocol::AppProtocol;
-pub use availability::Activity;
+pub use availability::{Activity, WriteKind};
 pub use capability::Capability;
 pub use cell_id::CellId;
 pub use claims::{ClaimTypes, Claims, OwnClaims, TOKEN_CLAIMS};
@@ -138,7 +138,7 @@ pub use user::{Address, Credential, Origin, Profile, Sub};
 pub use user_code::{DeviceRequest, UserCode};
 pub use value::Value;
 pub use view::{Identity, JwsSigner, Readiness, Signer, View};
-pub use wanted::{DataKey, MissingData};
+pub use wanted::{DataKey, LookupQuorum, MissingData};
 pub use wrapping::{WrappingKey, WrappingKeyId, WrappingKeyMeta, WrappingKeys};
 
 // Released names.

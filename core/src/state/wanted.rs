@@ -16,6 +16,26 @@ pub struct MissingData {
     pub seen: Hlc,
     /// Whether all peers must confirm that they have nothing newer, including those that are unreachable.
     pub of_all: bool,
+    /// Otherwise, which peers must confirm it.
+    pub quorum: LookupQuorum,
+}
+
+/// The peers that must answer a lookup before a request is refused. Without them, the caller receives 503.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LookupQuorum {
+    /// No peer. A wrong guess counts toward a lockout, so the caller must never be asked to repeat it.
+    None,
+    /// The peers that are not known to be unreachable, if there are any.
+    Reachable,
+    /// The same, but at least one: a credential refers to the data, so that it probably exists elsewhere.
+    AtLeastOne,
+}
+
+impl MissingData {
+    /// The same lookup with another quorum.
+    pub(crate) fn with_quorum(self, quorum: LookupQuorum) -> MissingData {
+        MissingData { quorum, ..self }
+    }
 }
 
 /// The kinds of data for which peers can be asked.
@@ -91,7 +111,17 @@ impl DataKey {
 impl View {
     /// Asks for a newer value of this thing than the one in this view.
     pub fn newer(&self, thing: DataKey) -> MissingData {
-        MissingData { seen: self.seen(&thing), thing, of_all: false }
+        let quorum = match thing {
+            DataKey::TokenKey(_) | DataKey::WrappingKey(_) => LookupQuorum::AtLeastOne,
+            DataKey::Consent(_) => LookupQuorum::None, // The user can be asked again.
+            _ => LookupQuorum::Reachable,
+        };
+        MissingData { seen: self.seen(&thing), thing, of_all: false, quorum }
+    }
+
+    /// Asks for something that an authentic credential refers to.
+    pub(crate) fn referenced(&self, thing: DataKey) -> MissingData {
+        self.newer(thing).with_quorum(LookupQuorum::AtLeastOne)
     }
 
     /// Asks for newer data on whether a person may use an app. So somebody who joined a group a moment ago is not refused.

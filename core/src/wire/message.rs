@@ -72,6 +72,12 @@ pub struct Message {
     pub epochs: Option<Vec<(Span, Digest)>>,
     /// In a reply: the nonce of the request. It ties the reply to this request.
     pub answers: Option<Nonce>,
+    /// True if further expiring entries did not fit into this message.
+    pub has_more_arrivals: bool,
+    /// True if the sender waits after a long absence, so that its data confirms no other node's.
+    pub is_absent: bool,
+    /// True if the message only lists the sender's membership statements.
+    pub is_membership_only: bool,
 }
 
 /// An expiring entry in a gossip message.
@@ -128,6 +134,9 @@ pub struct FrameRefusal {
     pub answers: Nonce,
     /// For [`Reject::Superseded`], the proof: a record of a later incarnation, signed with the receiver's own key.
     pub record: Option<RawRecord>,
+    /// Without a record: true if the sender's clock has just booted or jumped. It is encoded as an empty record, which
+    /// older builds ignore.
+    pub is_clock_unproven: bool,
 }
 
 /// The bytes of a body.
@@ -138,6 +147,7 @@ pub fn encode(body: &Body) -> Vec<u8> {
             e.array(5)?.u8(VERSION)?.u8(1)?.u8(refusal_code(refusal.reason))?.bytes(&refusal.answers)?;
             match &refusal.record {
                 Some(record) => write_record(e, record),
+                None if refusal.is_clock_unproven => write_record(e, &([].into(), [0; 64])),
                 None => e.null()?.ok(),
             }
         }),
@@ -270,6 +280,9 @@ fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -
         purge_mark,
         epochs,
         answers,
+        has_more_arrivals,
+        is_absent,
+        is_membership_only,
     } = message;
     let optional = [
         *resync,
@@ -282,6 +295,9 @@ fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -
         !arrivals.is_empty(),
         epochs.is_some(),
         answers.is_some(),
+        *has_more_arrivals,
+        *is_absent,
+        *is_membership_only,
     ];
     e.map(10 + optional.iter().filter(|present| **present).count() as u64)?;
     e.u8(0)?.u64(*number)?;
@@ -340,7 +356,8 @@ fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) 
     if let Some(nonce) = answers {
         e.u8(18)?.bytes(nonce)?;
     }
-    Ok(())
+    let flags = [(20, message.has_more_arrivals), (21, message.is_absent), (22, message.is_membership_only)];
+    flags.into_iter().filter(|(_, is_set)| *is_set).try_for_each(|(key, _)| e.u8(key)?.bool(true)?.ok())
 }
 
 fn write_record(e: &mut Enc<'_>, (raw, signature): &RawRecord) -> Step {
@@ -398,7 +415,9 @@ fn read_body(d: &mut Decoder<'_>) -> Result<Body, WireFault> {
             };
             let answers = fixed(d)?;
             let record = if d.datatype()? == Type::Null { d.null().map(|()| None)? } else { Some(read_record(d)?) };
-            Ok(Body::Refusal(FrameRefusal { reason, answers, record }))
+            let is_clock_unproven = record.as_ref().is_some_and(|(raw, _)| raw.is_empty());
+            let record = record.filter(|_| !is_clock_unproven);
+            Ok(Body::Refusal(FrameRefusal { reason, answers, record, is_clock_unproven }))
         }
         _ => Err(WireFault("unknown message kind")),
     }
@@ -433,6 +452,9 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
             17 => message.epochs = Some(list(d, MAX_EPOCHS, read_epoch)?),
             18 => message.answers = Some(fixed(d)?),
             19 => message.kinds = d.u64()?,
+            20 => message.has_more_arrivals = d.bool()?,
+            21 => message.is_absent = d.bool()?,
+            22 => message.is_membership_only = d.bool()?,
             _ => return Ok(false),
         }
         Ok(true)

@@ -34,6 +34,14 @@ pub struct Meta {
     pub purge_mark: Wall,
     /// The time of the backup from which the store was restored. The first boot after that removes it.
     pub put_back: Option<Wall>,
+    /// When the node last ran with a trusted clock. It does not advance while the node waits after a long absence.
+    pub active_at: Option<Wall>,
+    /// The rows of entries that expire after this time are kept, even below the purge mark. `None` if none are.
+    pub deleted_until: Option<Wall>,
+    /// True if the clock may have been slow, because no majority had confirmed it.
+    pub is_clock_unverified: bool,
+    /// True if the pinned peers come from a backup, and may include nodes that were expelled since.
+    pub has_restored_members: bool,
 }
 
 /// The key of the meta row.
@@ -221,9 +229,13 @@ pub fn read_pinned(bytes: &[u8]) -> Result<PinnedPeer, WireFault> {
 
 /// The meta row.
 pub fn meta(meta: &Meta) -> Vec<u8> {
-    let Meta { incarnation, clock, floor, digest, purge_mark, put_back } = meta;
+    let Meta { incarnation, clock, floor, digest, purge_mark, .. } = meta;
+    let times = [(5, meta.put_back), (6, meta.active_at), (7, meta.deleted_until)];
+    let times = || times.into_iter().filter_map(|(key, time)| Some((key, time?)));
+    let flags = [(8, meta.is_clock_unverified), (9, meta.has_restored_members)];
+    let flags = || flags.into_iter().filter(|(_, is_set)| *is_set);
     encoded(|e| {
-        e.array(2)?.u32(VERSION)?.map(5 + u64::from(put_back.is_some()))?;
+        e.array(2)?.u32(VERSION)?.map(5 + (times().count() + flags().count()) as u64)?;
         e.u8(0)?.u64(incarnation.0)?;
         e.u8(1)?.u64(clock.0)?;
         e.u8(2)?.array(floor.len() as u64)?;
@@ -234,10 +246,8 @@ pub fn meta(meta: &Meta) -> Vec<u8> {
         }
         e.u8(3)?.bytes(&digest.0)?;
         e.u8(4)?.u64(purge_mark.0)?;
-        if let Some(made) = put_back {
-            e.u8(5)?.u64(made.0)?;
-        }
-        e.ok()
+        times().try_for_each(|(key, time)| e.u8(key)?.u64(time.0)?.ok())?;
+        flags().try_for_each(|(key, is_set)| e.u8(key)?.bool(is_set)?.ok())
     })
 }
 
@@ -256,6 +266,10 @@ pub fn read_meta(bytes: &[u8]) -> Result<Meta, WireFault> {
                 3 => meta.digest = Digest(fixed(d)?),
                 4 => meta.purge_mark = Wall(d.u64()?),
                 5 => meta.put_back = Some(Wall(d.u64()?)),
+                6 => meta.active_at = Some(Wall(d.u64()?)),
+                7 => meta.deleted_until = Some(Wall(d.u64()?)),
+                8 => meta.is_clock_unverified = d.bool()?,
+                9 => meta.has_restored_members = d.bool()?,
                 _ => return Ok(false),
             }
             Ok(true)

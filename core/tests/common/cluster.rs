@@ -130,6 +130,8 @@ pub struct Cluster {
     /// Links on which frames are silently dropped, by (from, to): requests and replies alike.
     pub silent: BTreeSet<(usize, usize)>,
     pub weather: Option<Weather>,
+    /// The bandwidth of each connection, in bytes per millisecond.
+    pub bandwidth: Option<u64>,
     /// Nodes that receive no requests for wrapping keys.
     pub withholding: BTreeSet<usize>,
     /// Every frame that was sent: (from, to, bytes).
@@ -177,6 +179,7 @@ impl Cluster {
             cut: BTreeSet::new(),
             silent: BTreeSet::new(),
             weather: None,
+            bandwidth: None,
             withholding: BTreeSet::new(),
             frames: Vec::new(),
             outcomes: Vec::new(),
@@ -267,6 +270,22 @@ impl Cluster {
         self.nodes[place].blocked.clear();
     }
 
+    /// Kills a node's process, and starts another.
+    pub fn reboot(&mut self, place: usize) {
+        self.kill(place);
+        self.boot(place).expect("the disk is intact");
+    }
+
+    /// The names of the reasons why a node is not ready.
+    pub fn reasons(&self, place: usize) -> Vec<&'static str> {
+        self.nodes[place].view.readiness.reported().map(|(name, _)| *name).collect()
+    }
+
+    /// The names of a node's alarms.
+    pub fn alarms(&self, place: usize) -> Vec<&'static str> {
+        self.nodes[place].view.readiness.alarms.iter().map(|(name, _)| *name).collect()
+    }
+
     /// Wipes the disk of a stopped node. Only its pins remain, since they are stored beside its identity.
     pub fn lose_disk(&mut self, place: usize) {
         self.nodes[place].disk = testkit::after_loss(&self.nodes[place].disk);
@@ -287,10 +306,15 @@ impl Cluster {
 
     /// Asks a question, and runs the cluster until the answer arrives, for at most ten seconds.
     pub fn ask<Q: Question>(&mut self, place: usize, question: Q) -> Q::Answer {
+        self.try_ask(place, question).expect("the question is decided")
+    }
+
+    /// Like `ask`, for a node that may be unavailable.
+    pub fn try_ask<Q: Question>(&mut self, place: usize, question: Q) -> Result<Q::Answer, Unavailable> {
         let call = self.begin(place, question, None);
         for _ in 0..10_000 {
             if let Some((answer, _)) = self.answers.remove(&call) {
-                return typed::<Q>(answer.expect("the question is decided"));
+                return answer.map(typed::<Q>);
             }
             self.run_ms(1);
         }
@@ -450,7 +474,11 @@ impl Cluster {
     }
 
     fn send(&mut self, link: (usize, usize), parcel: Parcel) {
-        let mut arrivals = vec![self.elapsed_ms];
+        let bytes = match &parcel {
+            Parcel::Request { frame, .. } | Parcel::Response { outcome: Ok(frame), .. } => frame.len() as u64,
+            Parcel::Response { .. } => 0,
+        };
+        let mut arrivals = vec![self.elapsed_ms + self.bandwidth.map_or(0, |bandwidth| bytes / bandwidth)];
         if let Some(weather) = self.weather.as_mut() {
             if weather.strikes(weather.lost_per_mille) {
                 return;

@@ -62,6 +62,7 @@ pub use kinds::Kinds;
 pub use log::{Log, Logged};
 pub use observation::{Continuity, Entrusted, Lie, Minted, Moment, Observation, RecoveryStep, Shows, Way};
 pub use symbolon_engine::Failure;
+pub(crate) use verdicts::is_missing_changes;
 
 /// One invariant. Each method fails with a description of what is wrong.
 pub trait Check {

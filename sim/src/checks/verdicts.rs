@@ -18,11 +18,8 @@ impl Check for Verdicts {
 
     fn see(&mut self, _: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
         match observation {
-            Observation::Judged { token, view, .. } if !view.is_caught_up => {
-                bail!(
-                    "token {} was validated by a node that has not synchronized with its peers since it started",
-                    token.name
-                )
+            Observation::Judged { token, view, .. } if is_missing_changes(view) => {
+                bail!("token {} was validated by a node that knows that it is missing changes", token.name)
             }
             Observation::Judged { token, active, view, wall } => match (flaw(view, token, *wall), *active) {
                 (None, true) | (Some(_), false) => Ok(()),
@@ -36,6 +33,15 @@ impl Check for Verdicts {
             _ => Ok(()),
         }
     }
+}
+
+/// Whether the node reports one of the conditions in which, according to the manual, it validates nothing.
+pub(crate) fn is_missing_changes(view: &View) -> bool {
+    !view.is_caught_up
+        || view.readiness.reasons.iter().any(|(reason, _)| match *reason {
+            "store" => !view.pinned.is_empty(),
+            reason => ["unconfirmed", "long_absence", "clock_outvoted", "not_a_member"].contains(&reason),
+        })
 }
 
 /// The reason why a node has to refuse a token that a member issued. `None` if nothing speaks against the token.

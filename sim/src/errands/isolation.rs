@@ -1,5 +1,5 @@
 //! The errand at a node that is partitioned from its peers. The node may answer that it is unavailable, but must not
-//! reject a user or a client that only its peers know yet.
+//! reject a client that only its peers know yet. An unknown user is refused like a wrong password.
 
 use symbolon_core::admin::{CreateGiven, Given, new_client};
 use symbolon_core::login::LogIn;
@@ -30,7 +30,11 @@ impl Caller {
         let log_in = || LogIn { username: name.clone(), password: SECRET.to_owned().into() };
         let visit = parameters(&name, &App::Wiki.address("back"), "openid").query();
         let says_no = match self.below(3) {
-            0 => matches!(self.replica.pose(log_in()).await, Ok(Err(_))),
+            0 => {
+                let is_refused = matches!(self.replica.pose(log_in()).await, Ok(Err(_)));
+                ensure!(is_refused, "an isolated node does not refuse the sign-in of an unknown user");
+                false
+            }
             1 => matches!(self.open_authorization(&visit, None).await, Ok(Authorization::Broken { .. })),
             _ => matches!(self.token_status(&token).await, Ok(status) if status != 200 && status != 503),
         };

@@ -176,7 +176,7 @@ impl Decision for ConfirmBind {
         let UnconfirmedBinding(binding) = &self.0;
         match (binding.check(on.state, on.now.wall), binding.user()) {
             (Ok(_), _) => Ok((binding.clone(), Vec::new())),
-            (Err(fault), Some(user)) => Err(Stop::Missing(on.state.newer_use(user, &binding.app), fault)),
+            (Err(fault), Some(user)) => Err(Stop::Missing(on.state.newer_use(user, &binding.app), fault).of_guess()),
             (Err(fault), None) => Err(fault.into()),
         }
     }

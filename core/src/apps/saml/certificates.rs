@@ -12,7 +12,9 @@ use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop, Wor
 use crate::config::MAX_SAML_CERTIFICATES;
 use crate::crypto::JwsAlgorithm;
 use crate::mutants::{self, Mutant};
-use crate::state::{AppCertificates, AppProtocol, Capability, CellId, Client, Member, SamlCertificate, View, status};
+use crate::state::{
+    AppCertificates, AppProtocol, Capability, CellId, Client, Member, SamlCertificate, View, WriteKind, status,
+};
 
 const LIFETIME: Duration = Duration::from_secs(3653 * 24 * 3600);
 /// A certificate is valid from this long before its creation, for service providers whose clocks are behind.
@@ -162,6 +164,10 @@ impl Decision for MarkCertificateCompromised {
     type Fault = Refusal;
 
     const NAME: &'static str = "mark_saml_certificate";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.id.clone()

@@ -10,7 +10,9 @@ use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
 use crate::config::MAX_APP_PASSWORDS;
 use crate::fault::Invalid;
 use crate::login::{AccountFault, LoginFault, Session};
-use crate::state::{Activity, AppPassword, Capability, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View};
+use crate::state::{
+    Activity, AppPassword, Capability, Client, DataKey, MAX_APP_PASSWORD_NAME_BYTES, View, WriteKind,
+};
 use crate::time::Wall;
 
 /// The longest lifetime of an app password that expires.
@@ -168,6 +170,10 @@ impl Decision for RevokeAppPasswords {
     type Fault = Refusal;
 
     const NAME: &'static str = "revoke_app_passwords";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         self.user.clone()

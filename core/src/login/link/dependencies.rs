@@ -84,7 +84,7 @@ impl Letter {
         });
         if is_bound && !is_current {
             // The address may have been set on another node a moment ago.
-            return Err(Stop::Missing(view.newer(DataKey::User(self.user.clone())), LinkFault::Void));
+            return Err(Stop::Missing(view.referenced(DataKey::User(self.user.clone())), LinkFault::Void));
         }
         Ok(())
     }
@@ -108,7 +108,7 @@ impl Letter {
         let id = self.dependencies.as_ref().and_then(|dependencies| dependencies.api_token.as_deref());
         let Some(id) = id.filter(|_| !mutants::on(Mutant::LinkOutlivesApiToken)) else { return Ok(()) };
         let Some(access) = view.token_access(id) else {
-            return Err(Stop::Missing(view.newer(DataKey::ApiToken(id.to_owned())), LinkFault::Void));
+            return Err(Stop::Missing(view.referenced(DataKey::ApiToken(id.to_owned())), LinkFault::Void));
         };
         let is_revoked = view.token_status(id, now) == Some(TokenStatus::Revoked);
         if is_revoked || access.check_link_for(view, &self.user).is_err() {

@@ -15,7 +15,7 @@ use crate::ask::{Change, Context, Outcome, Question, Stop};
 use crate::login::{OpenSession, Session};
 use crate::mutants::{self, Mutant};
 use crate::oauth::details;
-use crate::state::{Client, Consent, DataKey, MissingData, Scope, Subject};
+use crate::state::{Client, Consent, DataKey, MissingData, Scope, Subject, WriteKind};
 
 /// What the consent page shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -211,6 +211,10 @@ impl Question for TakeBack {
     type Answer = ();
 
     const NAME: &'static str = "take_back_access";
+
+    fn write_kind(&self) -> WriteKind {
+        WriteKind::Restriction
+    }
 
     fn subject(&self) -> String {
         format!("{} of {}", self.client, self.user)

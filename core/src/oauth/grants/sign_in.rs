@@ -154,7 +154,7 @@ impl SignIn {
         let (view, now) = (request.on.state, request.on.now.wall);
         let gone = || OAuthError::invalid_grant("the user's session has ended or access was revoked");
         let Some(user) = view.user(&self.user) else {
-            return Err(Stop::Missing(view.newer(DataKey::User(self.user.clone())), gone()));
+            return Err(Stop::Missing(view.referenced(DataKey::User(self.user.clone())), gone()));
         };
         if let Some(mcp) = &self.mcp {
             let presentation = request.presentation.ok_or_else(gone)?;
@@ -162,7 +162,7 @@ impl SignIn {
             presentation.mcp_server.get_or_init(|| mcp.server.clone());
         } else if view.unstored_client(&request.caller.id).is_some() {
             // An administrator chose an ID of this form, and the app has not reached this node. Its secret was not checked.
-            return Err(Stop::Missing(view.newer(DataKey::Client(request.caller.id.to_string())), gone()));
+            return Err(Stop::Missing(view.referenced(DataKey::Client(request.caller.id.to_string())), gone()));
         }
         let client = self.client_key(&request.caller.id);
         let access = Subject::Access { user: &self.user, client };

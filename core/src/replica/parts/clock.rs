@@ -1,12 +1,14 @@
 //! This node's clocks: the reading of each event, the hybrid clock that stamps changes, and whether either can be trusted. While the
-//! clock is in doubt, the node waits for its peers to confirm it. Nothing here reads a clock.
+//! clock is in doubt, the node waits until its peers confirm it or it has settled. Nothing here reads a clock.
 
 use std::time::Duration;
 
+use crate::config::{CLOCK_SETTLING_TIME, MAX_CLOCK_CORRECTION};
 use crate::crdt::{Hlc, HybridClock};
-use crate::gossip::{Gossip, Peer};
+use crate::gossip::{ClockVote, Gossip, Peer};
 use crate::mutants::{self, Mutant};
 use crate::time::{Now, Tick, Wall};
+use crate::wire::row::Meta;
 
 /// The clocks of this node.
 pub struct Clock {
@@ -15,8 +17,23 @@ pub struct Clock {
     /// When this incarnation began.
     woke: Tick,
     hybrid: HybridClock,
-    /// The greatest wall clock time in the timestamps of this node's own ops, as found at boot.
-    stamped: Wall,
+    /// The last reading at which the clock was not in doubt. At boot, it has the time of the last write.
+    trusted: Now,
+    /// False while `trusted` is from a former process whose clock was verified. The time since then is downtime, and
+    /// not a correction.
+    may_have_been_slow: bool,
+    /// True if the clock is trusted although it was behind the last write, and no peer has confirmed it.
+    was_set_back: bool,
+    /// The time of the boot or the last jump.
+    stable_since: Tick,
+    /// The time of the boot, the last jump or the last vote against the clock.
+    undisputed_since: Tick,
+    /// True if, since the boot or the last jump, a majority has confirmed the clock or it has settled without dispute.
+    is_proven: bool,
+    /// True if as many members disagree with the clock as agree, and this node does not yield.
+    is_tied: bool,
+    /// True from the operator's confirmation until the next review.
+    is_accepted: bool,
     doubts: Doubts,
     /// True if a peer confirmed the clock since boot, or no peer answered. Peers that are met later change nothing.
     vouched: bool,
@@ -25,21 +42,70 @@ pub struct Clock {
 /// The reasons to doubt the wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Doubts {
-    /// The wall clock moved against the monotonic clock by more than `max_clock_drift`, and the peers have not confirmed
-    /// it since.
+    /// The wall clock moved against the monotonic clock by more than `max_clock_drift`.
     pub jumped: bool,
-    /// This node and more than half of its peers refuse each other's clocks.
+    /// The clock has lost a vote by signed refusals.
     pub outvoted: bool,
-    /// The wall clock lies behind this node's own ops by more than `max_clock_drift`.
+    /// The wall clock is behind this node's last write by more than `max_clock_drift`.
     pub behind: bool,
+    /// It is behind by more than [`MAX_CLOCK_CORRECTION`].
+    pub far_behind: bool,
+    /// By this clock, entries were deleted before they expired.
+    pub deleted_early: bool,
+}
+
+/// How far the clock was set since it was last trusted. At most one of the fields is not zero.
+pub struct Correction {
+    pub forward: Duration,
+    pub back: Duration,
+}
+
+/// The members that agree and disagree with this node's clock.
+struct Tally {
+    /// This node, and the peers that may agree with it.
+    agreeing: usize,
+    /// The largest group of peers that disagree with this node, but agree with each other.
+    opposing: usize,
+    /// The same, among peers whose clocks are proven.
+    proven_opposing: usize,
+}
+
+impl Tally {
+    fn of(gossip: &Gossip, budget: Duration) -> Tally {
+        let votes = || gossip.peers.values().filter_map(Peer::clock_vote);
+        let largest_group = |counts: fn(&ClockVote) -> bool| {
+            let group = |lowest: ClockVote| {
+                let offsets = lowest.offset_ms..=lowest.offset_ms.saturating_add(budget.as_millis() as i64);
+                votes().filter(|vote| counts(vote) && offsets.contains(&vote.offset_ms)).count()
+            };
+            votes().map(group).max().unwrap_or(0)
+        };
+        Tally {
+            agreeing: 1 + gossip.peers.values().filter(|peer| peer.is_reachable() && !peer.refuses_clock()).count(),
+            opposing: largest_group(|_| true),
+            proven_opposing: largest_group(|vote| vote.is_proven),
+        }
+    }
 }
 
 impl Clock {
-    /// The clocks of an incarnation that begins. `stamped` is the latest timestamp of this node's own ops, and `last` the latest
-    /// that the disk remembers.
-    pub fn new(now: Now, stamped: Hlc, last: Hlc) -> Clock {
-        let hybrid = HybridClock::new(last.max(stamped));
-        Clock { now, woke: now.tick, hybrid, stamped: stamped.wall(), doubts: Doubts::default(), vouched: false }
+    /// The clocks of an incarnation that begins. `stamped` is the latest timestamp of this node's own ops.
+    pub fn new(now: Now, stamped: Hlc, meta: &Meta) -> Clock {
+        Clock {
+            now,
+            woke: now.tick,
+            hybrid: HybridClock::new(meta.clock.max(stamped)),
+            trusted: Now { wall: meta.active_at.unwrap_or(stamped.wall()), ..now },
+            may_have_been_slow: meta.is_clock_unverified,
+            was_set_back: false,
+            stable_since: now.tick,
+            undisputed_since: now.tick,
+            is_proven: false,
+            is_tied: false,
+            is_accepted: false,
+            doubts: Doubts::default(),
+            vouched: false,
+        }
     }
 
     /// Both readings of this event.
@@ -67,7 +133,12 @@ impl Clock {
         let expected = self.now.wall.after(now.tick.since(self.now.tick));
         let jumps = now.wall.distance(expected) > budget
             && !(mutants::on(Mutant::ClockStepBackUndetected) && now.wall < expected);
-        self.doubts.jumped |= jumps;
+        if jumps {
+            (self.doubts.jumped, self.is_proven) = (true, false);
+            (self.stable_since, self.undisputed_since) = (now.tick, now.tick);
+        } else if !self.is_doubtful() {
+            self.trusted = now;
+        }
         self.now = now;
         jumps
     }
@@ -104,7 +175,8 @@ impl Clock {
 
     /// Accepts the clock as right, because the operator says so.
     pub fn accept(&mut self) {
-        (self.stamped, self.doubts, self.vouched) = (self.now.wall, Doubts::default(), true);
+        self.was_set_back |= self.doubts.behind;
+        (self.doubts, self.vouched, self.is_proven, self.is_accepted) = (Doubts::default(), true, true, true);
     }
 
     /// Returns true if changes may be written under this clock: some peer has accepted it since boot, or no peer can be reached.
@@ -113,19 +185,67 @@ impl Clock {
         self.vouched || peers().any(Peer::confirms_clock) || !peers().any(Peer::is_reachable)
     }
 
-    /// Updates the doubts about the clock. Peers confirm it, even after a jump, if they accept our frames and we accept theirs.
-    pub fn judge(&mut self, gossip: &Gossip, budget: Duration) {
+    /// Updates the doubts about the clock, except for [`Doubts::deleted_early`].
+    pub fn review(&mut self, gossip: &Gossip, budget: Duration) {
         self.vouched = self.is_vouched(gossip);
-        let (peers, is_confirmed) = (gossip.peers.len(), is_confirmed(gossip));
-        if peers > 0 && is_confirmed {
-            self.stamped = self.stamped.min(self.now.wall); // Later stamps came from a clock since corrected.
+        let (members, tally, now) = (gossip.peers.len() + 1, Tally::of(gossip, budget), self.now);
+        let has_majority = members > 1 && is_confirmed(gossip);
+        if tally.opposing > 0 {
+            self.undisputed_since = now.tick;
         }
-        let refused = gossip.peers.values().filter(|peer| peer.refuses_clock()).count();
+        let lag = self.trusted.wall.since(now.wall);
+        let is_plausible = lag <= MAX_CLOCK_CORRECTION;
+        self.is_proven |=
+            has_majority || (is_plausible && now.tick.since(self.undisputed_since) >= CLOCK_SETTLING_TIME);
+        let outvoted = tally.opposing * 2 > members
+            || (!self.is_proven && tally.proven_opposing >= tally.agreeing)
+            || (mutants::on(Mutant::OneVoteOutvotes) && tally.opposing * 2 >= members);
+        self.is_tied = !outvoted && tally.opposing >= tally.agreeing;
+        let is_stable =
+            now.tick.since(self.stable_since) >= CLOCK_SETTLING_TIME && !mutants::on(Mutant::StableClockDistrusted);
+        let is_credible =
+            std::mem::take(&mut self.is_accepted) || has_majority || (is_stable && is_plausible && !outvoted);
+        self.was_set_back = !has_majority && (self.was_set_back || (is_credible && lag > budget));
         self.doubts = Doubts {
-            jumped: self.doubts.jumped && (peers == 0 || !is_confirmed),
-            outvoted: refused * 2 > peers,
-            behind: self.stamped > self.now.wall.after(budget),
+            jumped: self.doubts.jumped && !is_credible,
+            outvoted,
+            behind: lag > budget && !is_credible,
+            far_behind: !is_plausible && !is_credible,
+            ..self.doubts
         };
+    }
+
+    /// Sets [`Doubts::deleted_early`].
+    pub fn note_deleted_early(&mut self, deleted_early: bool) {
+        self.doubts.deleted_early = deleted_early;
+    }
+
+    /// Returns how far the clock was set while it was in doubt, once. Call this only when no doubt is left.
+    pub fn take_correction(&mut self) -> Correction {
+        let former = std::mem::replace(&mut self.trusted, self.now);
+        let may_have_been_slow = std::mem::replace(&mut self.may_have_been_slow, true);
+        let forward = if may_have_been_slow { self.now.gain_since(former) } else { Duration::ZERO };
+        Correction { forward, back: former.wall.since(self.now.wall) }
+    }
+
+    /// The last time at which the clock was not in doubt.
+    pub fn last_trusted(&self) -> Wall {
+        self.trusted.wall
+    }
+
+    /// Returns false if the clock has just booted or jumped. Such a clock yields in a tie with a proven one.
+    pub fn is_proven(&self) -> bool {
+        self.is_proven
+    }
+
+    /// Returns true if this node continues although as many members disagree with its clock as agree.
+    pub fn is_tied(&self) -> bool {
+        self.is_tied
+    }
+
+    /// Returns true if there is reason to think that cutoffs were written under a slow clock.
+    pub fn is_unverified(&self, gossip: &Gossip) -> bool {
+        self.may_have_been_slow && (self.was_set_back || self.doubts.jumped || !is_confirmed(gossip))
     }
 }
 

@@ -123,7 +123,10 @@ impl Frames {
                 return Err(proven(Reject::ClockDrift));
             }
             self.replay.lower_origin(view.booted);
-            self.replay.check_and_insert(packet.sender, packet.sent, nonce, now).map_err(unproven)?;
+            // After a fast clock, no request passes. A signed refusal still shows the sender that the clocks agree.
+            let was_fast = self.replay.floor(&packet.sender) > now.after(view.config.gossip.max_clock_drift);
+            let refuse = |reason| if was_fast { proven(reason) } else { unproven(reason) };
+            self.replay.check_packet(&packet, now).map_err(refuse)?;
         }
         Ok(OpenedFrame { from, packet })
     }
@@ -142,7 +145,7 @@ impl Frames {
         let key = self.verifiers.of(&self.crypto, record.node, &record.gossip_key)?;
         let packet = sealed.open(&*key, &self.crypto, self.keys.opener()).ok()?;
         packet.check(&self.expected(record.node, &[Purpose::Sync]), now, FRAME_WINDOW).ok()?;
-        self.replay.check_and_insert(packet.sender, packet.sent, packet.nonce, now).ok()?;
+        self.replay.check_packet(&packet, now).ok()?;
         Some((record, packet))
     }
 

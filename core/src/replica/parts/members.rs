@@ -13,8 +13,8 @@ pub struct Members {
     statements: Vec<Vec<u8>>,
     /// The ids of the members' statements that are stored with the identity.
     admissions: BTreeSet<[u8; 16]>,
-    /// The incarnation with which the process began. It may have taken another one since.
-    first: Incarnation,
+    /// The incarnations of this process.
+    own: BTreeSet<Incarnation>,
     /// The time in the latest record that somebody else signed in this node's name.
     foreign_record: Wall,
     /// The number of times that a newer incarnation of this node appeared.
@@ -29,7 +29,7 @@ impl Members {
         Members {
             statements,
             admissions: BTreeSet::new(),
-            first,
+            own: [first].into(),
             foreign_record: Wall(0),
             superseded: 0,
             told: BTreeMap::new(),
@@ -53,9 +53,14 @@ impl Members {
         stale
     }
 
-    /// Returns true if the process began with this incarnation.
-    pub fn began_as(&self, incarnation: Incarnation) -> bool {
-        self.first == incarnation
+    /// Records that this process continues under another incarnation.
+    pub fn note_incarnation(&mut self, incarnation: Incarnation) {
+        self.own.insert(incarnation);
+    }
+
+    /// Returns true if this process has used the incarnation.
+    pub fn has_used(&self, incarnation: Incarnation) -> bool {
+        self.own.contains(&incarnation)
     }
 
     /// Returns true if `signed` is later than every record that somebody else signed in this node's name.

@@ -1,6 +1,7 @@
 //! The parts of which a replica consists. Each owns its fields and decides about them alone. A part never sees the replica: it gets
 //! what it needs as arguments, and returns a plan or a result, which the replica carries out.
 
+mod absence;
 mod clock;
 mod forwarded_claims;
 mod frames;
@@ -13,11 +14,13 @@ mod signing;
 mod upkeep;
 mod wrapping;
 
+pub use absence::Absence;
 pub use clock::{Clock, Doubts, is_confirmed};
 pub use forwarded_claims::ForwardedClaims;
 pub use frames::{Frames, Freshness, OpenedFrame, Outbound, Rejected};
 pub use journal::{
-    Basis, Closed, Held, Journal, MAX_ENTRY_AHEAD, Needed, Next, PendingWrite, Rewrite, WaitingCaller, last_use,
+    Basis, Closed, Held, Journal, MAX_ENTRY_AHEAD, Needed, Next, PendingWrite, PurgedEntries, Rewrite, WaitingCaller,
+    last_use,
 };
 pub use members::Members;
 pub use open_codes::OpenCodes;

@@ -22,6 +22,16 @@ pub struct Recovery {
     /// Set while this node waits for a peer to confirm its state. Earlier confirmations do not count.
     awaited_since: Option<Tick>,
     restored_keys: Option<RestoredKeys>,
+    member_check: Option<MemberCheck>,
+}
+
+/// The progress of a node that verifies a list of members from a backup.
+#[derive(Default)]
+struct MemberCheck {
+    /// The peers that have sent all their membership statements.
+    answered: BTreeSet<NodeId>,
+    /// The peer whose answer is sufficient, according to the operator.
+    trusted: Option<NodeId>,
 }
 
 /// The keys that an unconfirmed database contained when this process started.
@@ -54,7 +64,48 @@ impl Recovery {
         let users = || assumed.map(|user| user.name.clone()).collect::<BTreeSet<_>>();
         let record = stored.cloned().unwrap_or_else(|| ImportRecord { node, is_joining: false, users: users() });
         let awaited_since = mark.map(|_| now);
-        Recovery { mark, record, is_record_dirty: stored.is_none(), awaited_since, restored_keys: None }
+        // Without a cluster key, no node can have been expelled.
+        let may_list_expelled = loaded.meta.has_restored_members && config.cluster_key.is_some() && mark.is_some();
+        let member_check =
+            (may_list_expelled && !mutants::on(Mutant::RestoredMembersTrusted)).then(MemberCheck::default);
+        Recovery { mark, record, is_record_dirty: stored.is_none(), awaited_since, restored_keys: None, member_check }
+    }
+
+    /// Marks the database of a running node as incomplete.
+    pub fn mark_as_lost(&mut self, now: Tick) {
+        (self.mark, self.awaited_since) = (Some(Unconfirmed::Lost), Some(now));
+    }
+
+    /// Returns true while this node exchanges only membership statements.
+    pub fn is_verifying_members(&self) -> bool {
+        self.member_check.is_some()
+    }
+
+    /// Returns true if the verification waits for this peer. The peer that the operator named replaces all others only
+    /// while `is_peer` is true for it, because it may turn out to be expelled.
+    pub fn awaits_statements_of(&self, peer: NodeId, is_peer: impl Fn(&NodeId) -> bool) -> bool {
+        self.member_check.as_ref().is_some_and(|check| {
+            !check.answered.contains(&peer) && check.trusted.filter(is_peer).is_none_or(|trusted| trusted == peer)
+        })
+    }
+
+    /// Records that a peer has sent all its membership statements.
+    pub fn note_statements_of(&mut self, peer: NodeId) {
+        if let Some(check) = &mut self.member_check {
+            check.answered.insert(peer);
+        }
+    }
+
+    /// Waits only for this peer's statements.
+    pub fn trust_statements_of(&mut self, peer: NodeId) {
+        if let Some(check) = &mut self.member_check {
+            check.trusted = Some(peer);
+        }
+    }
+
+    /// Ends the verification of the members.
+    pub fn trust_members(&mut self) {
+        self.member_check = None;
     }
 
     /// The mark that this node's next record carries.
@@ -64,7 +115,7 @@ impl Recovery {
 
     /// Clears the mark. Returns the keys that the database contained at boot.
     pub fn clear_mark(&mut self) -> Option<RestoredKeys> {
-        self.mark = None;
+        (self.mark, self.member_check) = (None, None);
         self.is_record_dirty |= std::mem::take(&mut self.record.is_joining);
         self.restored_keys.take()
     }

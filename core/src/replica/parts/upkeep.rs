@@ -36,8 +36,8 @@ impl Upkeep {
     }
 
     /// Remembers the obstacles to serving. Returns false if they are those that the last check found.
-    pub fn note_obstacles(&mut self, against: Against) -> bool {
-        self.judged.replace(against) != Some(against)
+    pub fn note_obstacles(&mut self, against: &Against) -> bool {
+        self.judged.replace(against.clone()).as_ref() != Some(against)
     }
 
     /// Returns true once in each hour. The caller then removes the app passwords that a cutoff revokes.

@@ -483,6 +483,17 @@ const OPTIONS: &[Opt] = &[
         },
     },
     Opt {
+        key: "gossip.max_absence_s",
+        kind: number("seconds", 3600, 3650 * DAY_S),
+        default: Some("604800"),
+        meaning: "A member that was off for longer than this does not serve until its peers have brought it up to \
+                  date, or you run `symbolon node resume`.",
+        set: |s, v| {
+            s.gossip.max_absence = v.seconds();
+            Ok(())
+        },
+    },
+    Opt {
         key: "gossip.allowed_nodes",
         kind: OptionKind::List,
         default: Some(""),

@@ -432,7 +432,7 @@ texts! {
         token_issued(app), token_for(app, person), token_judged(app), token_revoked(app), device_asked(app),
         device_answered(app), apps_told, group_added(group), group_changed(group), group_deleted(group),
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
-        node_left(node), cluster_founded, roster_changed, backup_restored, database_accepted,
+        node_left(node), cluster_founded, roster_changed, backup_restored, database_accepted, node_resumed,
         configuration_applied(name), key_replaced, key_withdrawn,
         session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
         removed(thing), person_added_to(person, groups), code_used(person)

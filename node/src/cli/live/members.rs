@@ -72,6 +72,14 @@ pub(in crate::cli) enum NodeCommand {
     ///
     /// Signs out all users, and revokes all grants, links, invitations and keys in the whole cluster.
     AcceptDatabase(WaitArgs),
+    /// Stop waiting for unreachable peers after a long absence or a restore.
+    ///
+    /// Revokes nothing. Changes that only those peers have, including revocations, do not apply until they return.
+    Resume {
+        /// After a restore: the name or ID of a current member to synchronize with.
+        #[arg(long, value_name = "NODE")]
+        from: Option<String>,
+    },
 }
 
 /// Who goes, and what else.
@@ -142,6 +150,7 @@ impl NodeCommand {
             }
             NodeCommand::List => Membership::read(node).await?.show(),
             NodeCommand::Changed(since) => since.read(node, &[]).await?.show(node),
+            NodeCommand::Resume { from } => super::recovery::resume(node, from).await,
             NodeCommand::AcceptDatabase(wait) => super::recovery::accept_database(node, &wait).await,
             NodeCommand::Leave => leave(node).await,
             NodeCommand::Expel(expulsion) => expel(node, expulsion).await,

@@ -1,6 +1,7 @@
-//! `symbolon node accept-database`: makes a node serve with a database that no peer can confirm.
+//! `symbolon node accept-database` and `symbolon node resume`: make a node serve whose peers do not return.
 
-use symbolon_api::recovery::DatabaseReview;
+use serde_json::json;
+use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
 
 use super::reach::RemoteNode;
 use super::{WaitArgs, change, show};
@@ -26,4 +27,18 @@ pub(super) async fn accept_database(node: &RemoteNode, wait: &WaitArgs) -> Resul
         list(&review.administrators).as_deref().unwrap_or(no_administrator),
         list(&review.providers).as_deref().unwrap_or("none"),
     ))
+}
+
+/// Ends the wait for unreachable peers.
+pub(super) async fn resume(node: &RemoteNode, peer: Option<String>) -> Result<(), Failure> {
+    let request = ResumeRequest { peer };
+    node.ask_new_route(("POST", "/api/admin/database/resume"), Some(&json!(request))).await?;
+    match request.peer {
+        peer if node.json => show::json(&json!({ "resumed": true, "peer": peer })),
+        Some(peer) => show::line(&format!("The node will serve requests once it has synchronized with {peer}.")),
+        None => show::line(
+            "The node no longer waits for its peers. Users and credentials that were revoked while it was off remain \
+             valid here until a peer returns.",
+        ),
+    }
 }

@@ -80,9 +80,11 @@ pub(super) fn run(args: &RestoreArgs, reach: &live::Reach) -> Result<(), Failure
     let mut staged = Staged::default();
     let peers = plan.stage(&backup, seal.as_ref(), &mut staged)?;
     let stopped = held.map_or_else(|| Stopped::take(&database).map_err(running), Ok)?;
+    // An existing peers file is kept, and records every expulsion that the node had received.
+    let verifies = stopped.mark_members(&next(&database), plan.settings.peers_file().exists()).map_err(failed)?;
     let kept = plan.put_back(&stopped, &mut staged, &backup.manifest)?;
     let has_peers = peers > 0 || store::has_peers(&plan.settings.peers_file());
-    tell(&plan, &backup.manifest, &kept, &staged.strangers, has_peers)
+    tell(&plan, &backup.manifest, &kept, &staged.strangers, has_peers, verifies)
 }
 
 /// The path of the configuration file after the restore.
@@ -307,6 +309,7 @@ fn tell(
     kept: &[PathBuf],
     strangers: &BTreeSet<String>,
     has_peers: bool,
+    verifies_members: bool,
 ) -> Result<(), Failure> {
     let Manifest { name, node, .. } = manifest;
     let (made, place) = (date(manifest.made()), plan.place.display());
@@ -332,6 +335,10 @@ fn tell(
          intact. If no such peer is left, start the node and run `symbolon node accept-database`.\n"
             .to_owned(),
     };
+    if has_peers && verifies_members {
+        text += "Its list of members comes from the backup, so it first waits for all of them. If some cannot be \
+                 started, name a current member with `symbolon node resume --from NODE`.\n";
+    }
     if plan.is_new && !has_peers {
         text += "If other nodes joined after this backup, do not start this node yet: it would serve stale data and \
                  reject those nodes. First restore a backup that was made after they joined.\n";

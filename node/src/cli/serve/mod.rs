@@ -44,6 +44,9 @@ pub(super) struct ServeArgs {
     #[arg(long, value_name = "ADDRESS", conflicts_with = "config")]
     listen: Option<SocketAddr>,
     /// Accept the system clock as correct, even though it is behind timestamps that the node has already written.
+    ///
+    /// If the clock was more than a day fast and the node has deleted revocations, this revokes all sessions, grants,
+    /// consents, links, API tokens and app passwords in the cluster.
     #[arg(long)]
     accept_clock: bool,
     /// Join a cluster, using an invitation from `symbolon node invite`. Defaults to $SYMBOLON_JOIN.

@@ -106,6 +106,7 @@ pub fn messages() -> Vec<Vec<u8>> {
         reason: symbolon_core::fault::Reject::Superseded,
         answers: [1; 16],
         record: Some((signed_record().raw, [4; 64])),
+        is_clock_unproven: false,
     };
     let bodies = [Body::Message(Box::new(quiet)), Body::Message(Box::new(full)), Body::Refusal(refusal)];
     let ids = message::encode_wrapping_question(&[WrappingKeyId([7; 16])]);
@@ -264,5 +265,6 @@ fn full_message() -> Message {
         purge_mark: Wall(10),
         epochs: Some(vec![((2, Epoch(11)), Digest([8; 16]))]),
         answers: Some([9; 16]),
+        ..Message::default()
     }
 }

@@ -71,7 +71,8 @@ const ROLES: [Role; 20] = [
 const NEED_A_GRANT: [&str; 6] =
     ["members/", "nodes/", "settings", "keys/cluster", "keys/wrapping", "trusted_issuers/"];
 /// The paths below `/api/admin/` at which no API token can make a change.
-const CLOSED_TO_TOKENS: [&str; 4] = ["tokens", "tokens/{unknown}/owner", "database/accept", "members/found"];
+const CLOSED_TO_TOKENS: [&str; 5] =
+    ["tokens", "tokens/{unknown}/owner", "database/accept", "database/resume", "members/found"];
 
 /// The headers with which browsers mark a request from another origin.
 const OTHER_ORIGINS: [&[(&str, &str)]; 11] = [

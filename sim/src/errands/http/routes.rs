@@ -328,6 +328,7 @@ const ADMIN_API: &[Row] = &[
     ("GET", "/api/admin/nodes", Admin, ""),
     ("POST", "/api/admin/nodes/seed", FreshAdmin, "{}"),
     ("POST", "/api/admin/database/accept", FreshAdmin, ""),
+    ("POST", "/api/admin/database/resume", FreshAdmin, ""),
     ("POST", "/api/admin/directory/recheck", FreshAdmin, "{}"),
     ("GET", "/api/admin/settings", Admin, ""),
     ("GET", "/api/admin/settings/{=mail}", Admin, ""),

@@ -9,7 +9,7 @@ use symbolon_core::state::{EntryId, View};
 use symbolon_core::time::Wall;
 
 use super::{Run, Stage, acts, newcomers, operations, stand, told};
-use crate::checks::{Minted, Moment, Observation};
+use crate::checks::{Minted, Moment, Observation, is_missing_changes};
 use crate::coverage::Situation;
 use crate::model::Judgement;
 use crate::plan::Verb;
@@ -37,6 +37,13 @@ pub struct PendingCall {
 }
 
 impl PendingCall {
+    /// Whether the node knew that it was expelled or had lost a clock vote. Scenarios send requests to such a node to
+    /// show that they have no effect.
+    fn went_to_excluded_node(&self) -> bool {
+        let mut reasons = self.asked.iter().flat_map(|(view, _)| &view.readiness.reasons);
+        reasons.any(|(reason, _)| matches!(*reason, "not_a_member" | "clock_outvoted"))
+    }
+
     pub fn of(stage: &mut dyn Stage, node: usize, verb: &Verb, call: Call, learn: Learn) -> PendingCall {
         let token = match verb {
             Verb::Introspect(introspect) => introspected(stage, introspect),
@@ -100,6 +107,9 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
             let learn = open.learn.take();
             learn.into_iter().for_each(|learn| learn(&mut stage.run_mut().names, heard));
         }
+        Err(why) if is_scripts && open.went_to_excluded_node() && !acts::must_be_refused(stage) => {
+            stage.tell(|recorder| recorder.at_last_in_vain(why));
+        }
         Err(why) if is_scripts => stage.refuse(why),
         Err(why) => {
             stage.tell(|recorder| recorder.in_vain(why));
@@ -158,7 +168,7 @@ fn judged(stage: &mut dyn Stage, open: &PendingCall, name: &str, active: Option<
     if !may_know {
         return stage.see(node, &Observation::Overheard { token: &token, active });
     }
-    if !view.is_caught_up && open.later.iter().any(|view| view.is_caught_up) {
+    if is_missing_changes(view) && open.later.iter().any(|view| !is_missing_changes(view)) {
         return;
     }
     let answered = stage.now(node).wall;

@@ -114,6 +114,7 @@ impl Journal {
     pub fn add_entry(&mut self, expiry: Wall, id: EntryId, value: EntryValue, local: bool) -> bool {
         let added = self.head.entries.insert(expiry, id, value);
         if let Some(expiry) = self.head.entries.expiry(&id).filter(|_| added) {
+            self.purged.entries.remove(&id);
             if !mutants::on(Mutant::RevocationNotStored) {
                 let value = self.head.entries.get(&id).map(|value| row::entry(expiry, value));
                 self.put(Table::Expiring, row::entry_key(id), value);
@@ -152,28 +153,18 @@ impl Journal {
         self.put(Table::Expiring, row::entry_key(id), None);
     }
 
-    /// Removes the entries that expire after `latest`. Only a wrong clock can have made them.
-    pub fn forget_entries_beyond(&mut self, latest: Wall) {
+    /// Handles the entries that expire after `latest`, which only a wrong clock can have made, and which peers refuse.
+    /// Cutoffs and membership statements also apply to what existed before, so they get an earlier expiry. The others
+    /// are removed.
+    pub fn limit_expiries(&mut self, latest: Wall) {
         for id in self.head.entries.beyond(latest) {
+            let is_kept = matches!(id.kind, EntryKind::CUTOFF | EntryKind::STATEMENT);
+            let value = self.head.entries.get(&id).filter(|_| is_kept).cloned();
             self.forget_entry(id);
+            if let Some(value) = value {
+                self.add_entry(latest.before(MAX_ENTRY_AHEAD / 2), id, value, false);
+            }
         }
-    }
-
-    /// Drops entries that have expired at or before `mark`, for ever.
-    pub fn purge_entries(&mut self, mark: Wall) {
-        if mark <= self.head.entries.mark() {
-            return;
-        }
-        for id in self.head.entries.purge(mark) {
-            self.put(Table::Expiring, row::entry_key(id), None);
-        }
-        self.pending.meta = true;
-    }
-
-    /// Lowers the purge mark, so that peers can send back entries that were purged too early.
-    pub fn lower_purge_mark(&mut self, to: Wall) {
-        self.head.entries.lower_mark(to);
-        self.pending.meta = true;
     }
 
     /// Puts the record of a node in place of the one that is known.

@@ -5,23 +5,26 @@ mod changes;
 mod digests;
 mod former;
 mod ledger;
+mod purged;
 mod shown;
 
 pub use changes::MAX_ENTRY_AHEAD;
 pub use former::{former_of, is_over_in, is_standing, last_use};
 pub use ledger::{Basis, Held, Needed, Next, PendingWrite, WaitingCaller};
+pub use purged::PurgedEntries;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::crdt::{Digest, Hlc, ReplicaId};
+use crate::crdt::{Digest, ReplicaId};
 use crate::crypto::Crypto;
 use crate::mutants::{self, Mutant};
 use crate::replica::recovered::store_digest;
 use crate::replica::{Effect, IdentityKeys, Row, Table, WriteId};
 use crate::state::{CellId, NodeRecord, View};
+use crate::time::Wall;
 use crate::wire::mark::Mark;
 use crate::wire::row::{self, Meta};
 use digests::Digests;
@@ -48,6 +51,9 @@ pub struct Journal {
     /// The reason for the disk failure, after which nothing is written any more.
     failed: Option<Arc<str>>,
     pending: PendingChanges,
+    purged: PurgedEntries,
+    /// [`Meta::active_at`] in the last write.
+    active_at: Option<Wall>,
 }
 
 /// The changes of the current event.
@@ -108,6 +114,7 @@ impl Journal {
     pub fn new(
         head: View,
         marks: OrdMap<ReplicaId, Mark>,
+        purged: PurgedEntries,
         crypto: Crypto,
         keys: IdentityKeys,
         cluster: [u8; 16],
@@ -125,6 +132,8 @@ impl Journal {
             ledger: Ledger::default(),
             failed: None,
             pending: PendingChanges::default(),
+            purged,
+            active_at: None,
         }
     }
 
@@ -156,6 +165,11 @@ impl Journal {
     /// Who writes here.
     pub fn replica_id(&self) -> ReplicaId {
         ReplicaId { node: self.head.identity.node, incarnation: self.head.identity.incarnation }
+    }
+
+    /// The time of the node's last activity, according to the last write.
+    pub fn active_at(&self) -> Option<Wall> {
+        self.active_at
     }
 
     /// This node's record.
@@ -199,7 +213,8 @@ impl Journal {
     }
 
     /// Combines all changes of this event into one write, for which everything that depends on them waits.
-    pub fn close(&mut self, clock: Hlc) -> Closed {
+    /// `local` has the fields of the meta row that the journal does not know.
+    pub fn close(&mut self, local: Meta) -> Closed {
         let PendingChanges { cells, vector, rows, meta, keys, wrapping, records, roster: _, rewrite: _, news, held } =
             std::mem::take(&mut self.pending);
         if cells.is_empty() && vector.is_empty() && rows.is_empty() && !meta {
@@ -211,7 +226,8 @@ impl Journal {
         let mut batch = rows;
         batch.extend(cells.iter().map(|key| self.cell_row(key)));
         batch.extend(vector.into_iter().map(|replica| self.mark_row(replica)));
-        batch.push(self.meta_row(clock));
+        self.active_at = local.active_at;
+        batch.push(self.meta_row(local));
         let news = News { duties: keys || wrapping || records, ..news };
         Closed::Draft(Draft { batch, news, held, keys, wrapping, sealing: keys || records })
     }
@@ -264,14 +280,14 @@ impl Journal {
         Row { table: Table::Marks, key: row::mark_key(replica), value: Some(row::mark(seq, signed)) }
     }
 
-    fn meta_row(&self, clock: Hlc) -> Row {
+    fn meta_row(&self, local: Meta) -> Row {
         let meta = Meta {
             incarnation: self.head.identity.incarnation,
-            clock,
             floor: self.head.cells.floor().iter().collect(),
             digest: store_digest(self.head.cells.root(), self.head.cells.vector()),
             purge_mark: self.head.entries.mark(),
-            put_back: None,
+            deleted_until: Some(self.purged.deleted_until),
+            ..local
         };
         Row { table: Table::Meta, key: row::META_KEY.to_vec(), value: Some(row::meta(&meta)) }
     }

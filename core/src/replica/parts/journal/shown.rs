@@ -74,8 +74,10 @@ impl Journal {
     }
 
     /// Records that this node may have lost data that peers still have.
-    pub fn fall_behind(&mut self) {
+    pub fn fall_behind(&mut self, now: Now) {
         self.head.is_caught_up = false;
+        Arc::make_mut(&mut self.durable).is_caught_up = false;
+        self.republish(now);
     }
 
     /// Continues under another incarnation.

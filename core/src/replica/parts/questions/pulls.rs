@@ -7,9 +7,10 @@ use super::Questions;
 use crate::ask::Actor;
 use crate::config::{MAX_PULLS, PULL_BURST, PULL_NEGATIVE_TTL, PULL_TIMEOUT};
 use crate::crdt::NodeId;
+use crate::mutants::{self, Mutant};
 use crate::replica::CallId;
 use crate::replica::ask::OpenQuestion;
-use crate::state::{CellId, DataKey, MissingData, View, WrappingKeyId};
+use crate::state::{CellId, DataKey, LookupQuorum, MissingData, View, WrappingKeyId};
 use crate::time::Tick;
 
 /// A question that waits for peers.
@@ -62,6 +63,26 @@ impl Pull {
         Pull { call, asked, wanted, began: now, until, awaited, heard: 0, lost: 0, lost_news: false }
     }
 
+    fn needs_answer(&self) -> bool {
+        self.wanted.of_all || self.wanted.quorum == LookupQuorum::AtLeastOne || mutants::on(Mutant::DeadPeerAwaited)
+    }
+
+    /// Stops waiting for a peer. `had_news` is true if it has data that is still missing here.
+    fn give_up(&mut self, node: NodeId, had_news: bool) {
+        if self.awaited.remove(&node) {
+            self.lost += 1;
+            self.lost_news |= had_news;
+        }
+    }
+
+    /// Does not wait for these unreachable peers, unless the lookup cannot succeed without them.
+    pub fn skip(&mut self, peers: &[NodeId]) {
+        let is_required = self.wanted.of_all || (self.needs_answer() && peers.len() == self.awaited.len());
+        if !is_required && !mutants::on(Mutant::DeadPeerAwaited) {
+            peers.iter().for_each(|node| self.give_up(*node, false));
+        }
+    }
+
     /// The result of the lookup on this view, or `None` if peers may still answer.
     pub fn found(&self, view: &View, now: Tick) -> Option<PullResult> {
         if view.has(&self.wanted) {
@@ -71,14 +92,14 @@ impl Pull {
             return None;
         }
         let lacks_one = self.lost_news || self.wanted.of_all && self.lost > 0;
-        let is_complete = self.awaited.is_empty() && self.heard > 0 && !lacks_one;
+        let is_complete = self.awaited.is_empty() && (self.heard > 0 || !self.needs_answer()) && !lacks_one;
         Some(if is_complete { PullResult::Nowhere } else { PullResult::Unheard })
     }
 }
 
 impl Pulls {
     pub fn deadline(&self) -> Option<Tick> {
-        self.open.iter().map(|pull| pull.until).min()
+        self.open.iter().map(|pull| if pull.awaited.is_empty() { pull.began } else { pull.until }).min()
     }
 
     /// Returns true if one more lookup is allowed for this caller. Only anonymous callers are limited.
@@ -143,11 +164,7 @@ impl Questions {
 
     /// Records that a round with this peer failed. `had_news` is true if the peer had data that is still missing here.
     pub fn note_lost(&mut self, node: NodeId, had_news: bool) {
-        for pull in self.pulls.open.iter_mut().filter(|pull| pull.awaited.contains(&node)) {
-            pull.awaited.remove(&node);
-            pull.lost += 1;
-            pull.lost_news |= had_news;
-        }
+        self.pulls.open.iter_mut().for_each(|pull| pull.give_up(node, had_news));
         self.pulls.has_news = true;
     }
 

@@ -1,4 +1,5 @@
-//! The route that accepts an unconfirmed database, and the authentication of `cluster bootstrap` on a joining node.
+//! The routes that accept or resume an unconfirmed database, and the authentication of `cluster bootstrap` on a
+//! joining node.
 
 use std::sync::Arc;
 
@@ -6,20 +7,28 @@ use axum::extract::{FromRequestParts, State};
 use axum::response::Response;
 use hyper::HeaderMap;
 use hyper::http::request::Parts;
-use symbolon_api::recovery::DatabaseReview;
-use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, Review, bootstrap_view};
+use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
+use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, Resume, Review, bootstrap_view};
 use symbolon_core::ask::at_once;
 use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::state::Unconfirmed;
 
-use super::{Admin, change, input, with_receipt};
+use super::{Admin, change, done, input, with_receipt};
 use crate::http::login::session::{SameOrigin, cookie_of};
-use crate::http::middleware::read::{Params, Wait};
+use crate::http::middleware::read::{Json, Params, Wait};
 use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/database/accept", post(accept))
+    Routes::new().route("/api/admin/database/accept", post(accept)).route("/api/admin/database/resume", post(resume))
+}
+
+async fn resume(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Json(ResumeRequest { peer }): Json<ResumeRequest>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, Resume { peer }, &Wait::default()).await
 }
 
 async fn accept(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {

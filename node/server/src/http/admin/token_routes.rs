@@ -89,6 +89,7 @@ const ROUTES: &[(&str, Permission, Need)] = &[
     ("members/leave", Never, Always(&[NODES])),
     ("members/statements", Never, Always(&[NODES])),
     ("database/accept", Never, NO_TOKEN),
+    ("database/resume", Never, NO_TOKEN),
     ("status", Read, NO_TOKEN),
     ("audit", Read, NO_TOKEN),
     ("directory/recheck", Never, Always(&[Change])),
@@ -135,7 +136,7 @@ mod tests {
         let admin_routes = route_list().into_iter().filter(|(_, path)| path.starts_with("/api/admin/"));
         let mut closed: Vec<String> = admin_routes.filter(is_closed).map(|(_, path)| path).collect();
         closed.sort();
-        let expected = ["database/accept", "members/found", "tokens", "tokens/{id}/owner"];
+        let expected = ["database/accept", "database/resume", "members/found", "tokens", "tokens/{id}/owner"];
         assert_eq!(closed, expected.map(|path| format!("/api/admin/{path}")));
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use symbolon_api::directory::RecheckResult;
 use symbolon_core::ask::{Actor, Attested, Inquiry};
 use symbolon_core::login::{DirectoryUser, Recheck, RecheckUser, Rechecked};
-use symbolon_core::state::{MergedSection, SectionName};
+use symbolon_core::state::{Activity, MergedSection, SectionName};
 use tokio::sync::{Semaphore, watch};
 
 use crate::http::{App, Responder};
@@ -106,7 +106,7 @@ impl App {
     pub(in crate::http) async fn recheck(self: &Arc<App>, actor: Actor, accepted: usize) -> Option<RecheckResult> {
         let _running = self.rechecks.running.lock().await;
         let (section, directory) = (self.directory_section(), self.settings.directory()?);
-        if !self.handle.view().readiness.is_ready() || self.handle.is_down() {
+        if !self.handle.view().may(Activity::Issue(self.clock.now())) || self.handle.is_down() {
             return None;
         }
         let (mut survey, mut recheck) = (directory.survey()?, Recheck::default());

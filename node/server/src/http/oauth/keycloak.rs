@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{AUTHORIZATION, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use hyper::{Method, StatusCode};
 use symbolon_core::oauth::{self, Form, LogOutByRefreshToken, MAX_FORM_BYTES, OAuthError};
-use symbolon_core::state::{REALM_ENDPOINTS, REALM_PROTOCOL_PATH, View};
+use symbolon_core::state::{Activity, REALM_ENDPOINTS, REALM_PROTOCOL_PATH, View};
 
 use super::public::{answer, cacheable, fail};
 use crate::http::login::people::go;
@@ -50,9 +50,9 @@ pub(in crate::http) fn rewrite<B>(app: &App, request: &mut hyper::Request<B>) ->
     let path = request.uri().path();
     let Some(rest) = path.strip_prefix("/auth").unwrap_or(path).strip_prefix("/realms/") else { return false };
     let (realm, rest) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    // A recovering node may not know the realms yet. Its endpoints return 503, so that clients try again.
+    // A stale node may not know the realms yet. Its endpoints return 503, so that clients try again.
     let view = app.handle.view();
-    if !view.is_recovering() && !view.keycloak_realms().iter().any(|name| name == realm) {
+    if view.may(Activity::Validate) && !view.keycloak_realms().iter().any(|name| name == realm) {
         return false;
     }
     let rest = if matches!(rest, "/" | "/account/") { rest.trim_end_matches('/') } else { rest };
@@ -71,7 +71,7 @@ pub(in crate::http) fn rewrite<B>(app: &App, request: &mut hyper::Request<B>) ->
 
 /// The error for a realm that is not in this node's settings.
 fn unknown_realm(view: &View) -> ApiError {
-    match view.is_recovering() {
+    match !view.may(Activity::Validate) {
         true => ApiError::new(503, "unavailable", "this node is not ready").retry(),
         false => ApiError::new(404, "not_found", "no resource exists at this path"),
     }

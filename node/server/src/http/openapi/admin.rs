@@ -12,7 +12,7 @@ use symbolon_api::mail::{TestMailBody, TestMailResult};
 use symbolon_api::members::{Founding, LeaveResult, MemberList, NodeInvitation, NodeInvitationList, Statements};
 use symbolon_api::names::NewName;
 use symbolon_api::nodes::{NodeList, Peer};
-use symbolon_api::recovery::DatabaseReview;
+use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
 use symbolon_api::sessions::{RevokedSessions, SessionList};
 use symbolon_api::status::ClusterStatus;
 use symbolon_api::users::{CreatedUser, PasswordLink};
@@ -345,6 +345,7 @@ fn nodes() -> Vec<Operation> {
         .gives(200, response::<MemberList>()),
         founding(),
         accept_database(),
+        resume(),
         post("/api/admin/members/invite", "Creates a single-use invitation for a node, valid for one hour.")
             .by(Admin)
             .waits()
@@ -402,4 +403,12 @@ fn accept_database() -> Operation {
     .waits()
     .fails(&[400])
     .gives(200, response::<DatabaseReview>())
+}
+
+fn resume() -> Operation {
+    post("/api/admin/database/resume", "Stops waiting for unreachable peers after a long absence or a restore.")
+        .by(Admin)
+        .json(request::<ResumeRequest>(), json!({ "peer": "n2" }))
+        .fails(&[400, 404])
+        .says(&[204])
 }

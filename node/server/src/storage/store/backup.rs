@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rusqlite::{Connection, OpenFlags, OptionalExtension};
 use symbolon_core::crdt::NodeId;
-use symbolon_core::replica::{Auditor, Row, Table};
+use symbolon_core::replica::{Auditor, BootError, Row, Table};
 use symbolon_core::state::Unconfirmed;
 use symbolon_core::time::Wall;
 use symbolon_core::wire::row;
@@ -112,13 +112,28 @@ impl Stopped {
         records.find(|record| record.incarnation == meta.incarnation).map(|record| record.node)
     }
 
+    /// Makes the node verify its list of members after `copy` is restored, unless that list is current. A list from
+    /// an earlier restore that was never verified is not current. Returns true if the node will verify it.
+    ///
+    /// # Errors
+    /// The copy is not a node's database.
+    pub fn mark_members(&self, copy: &Path, is_current: bool) -> Result<bool, StoreError> {
+        let former = Connection::open_with_flags(&self.path, OpenFlags::SQLITE_OPEN_READ_WRITE);
+        let metas = former.and_then(|former| values(&former, Table::Meta)).unwrap_or_default();
+        if is_current && !metas.iter().any(|value| row::read_meta(value).is_ok_and(|meta| meta.has_restored_members))
+        {
+            return Ok(false);
+        }
+        edit_meta(copy, Row::with_restored_members).map(|()| true)
+    }
+
     /// Replaces the database by a copy that was made at this time. The swap is atomic, so the path never holds a
     /// partial database. Returns the new name of the former database.
     ///
     /// # Errors
     /// An error of the file system, or the copy is no database of a node.
     pub fn put_back(&self, copy: &Path, made: Wall) -> Result<Option<PathBuf>, StoreError> {
-        mark(copy, made)?;
+        edit_meta(copy, |meta| meta.put_back(made))?;
         let io = |source| StoreError::Io { path: self.path.clone(), source };
         let kept = match fs::canonicalize(&self.path) {
             Ok(path) => Some(self.clear(&path).map_err(io)?),
@@ -153,8 +168,8 @@ impl Stopped {
     }
 }
 
-/// Stores the backup time in the database copy, so that the next boot can determine the copy's age.
-fn mark(copy: &Path, made: Wall) -> Result<(), StoreError> {
+/// Changes the meta row of a database copy, from which the next boot learns how it was restored.
+fn edit_meta(copy: &Path, edit: impl FnOnce(Row) -> Result<Row, BootError>) -> Result<(), StoreError> {
     let sqlite = |source| classify(copy, source);
     let connection = Connection::open_with_flags(copy, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(sqlite)?;
     let table = Table::Meta;
@@ -162,7 +177,7 @@ fn mark(copy: &Path, made: Wall) -> Result<(), StoreError> {
     let value = connection.query_row(&query, [row::META_KEY], |row| row.get(0)).optional().map_err(sqlite)?;
     // If the meta row is missing, no node has written to this database yet.
     if value.is_some() {
-        let marked = Row { table, key: row::META_KEY.to_vec(), value }.put_back(made);
+        let marked = edit(Row { table, key: row::META_KEY.to_vec(), value });
         let Row { key, value, .. } = marked.map_err(|problem| strange(copy, &problem.to_string()))?;
         connection.execute(put(table), (key, value)).map_err(sqlite)?;
     }

@@ -6,6 +6,9 @@ use crate::plan::{Plan, Start, Weather, What};
 use crate::worlds::simulated::{Clock, EPOCH_MS};
 use crate::worlds::{Nodes, Stage};
 
+/// A node without reachable peers trusts a clock that has been stable for a minute. This leaves a margin for sampling.
+const SETTLING_MS: u64 = 59_000;
+
 /// The faults that can affect any node. The effects of those that are flags spread by gossip, so they may appear at any
 /// later time.
 #[derive(Default)]
@@ -116,7 +119,9 @@ fn sample_clock(world: &mut WholeWorld, node: usize) {
     let has_jumped =
         timeline.clock_error_ms.replace(error_ms).is_some_and(|former| former.abs_diff(error_ms) > 2 * drift_ms);
     let is_alone = error_ms.unsigned_abs() > 2 * drift_ms && others_are_right && !may_be_confirmed;
-    timeline.clock_jumped.set(is_alone && (has_jumped || timeline.clock_jumped.is_active()), at_ms);
+    let may_have_settled = at_ms >= SETTLING_MS && timeline.clock_jumped.covers(at_ms - SETTLING_MS);
+    let is_unsettled = has_jumped || (timeline.clock_jumped.is_active() && !may_have_settled);
+    timeline.clock_jumped.set(is_alone && is_unsettled, at_ms);
 }
 
 fn sample_admission(world: &mut WholeWorld, node: usize) {

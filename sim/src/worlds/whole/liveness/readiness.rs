@@ -82,7 +82,7 @@ pub(super) fn check_node(world: &WholeWorld, node: usize) -> Result<()> {
     if timeline.disk_failed.overlaps(world.at_ms) && timeline.failed_process == world.incarnation(node) {
         let incarnation = world.places[node].incarnation();
         let has_exited = incarnation.gave_up.as_ref().is_some_and(|why| !matches!(why, NodeError::Superseded));
-        ensure!(!has_exited, "exited after a failed write instead of continuing to validate tokens");
+        ensure!(!has_exited, "exited after a failed write instead of retrying it");
     }
     if let Some(since_ms) = timeline.awaits_reboot_since_ms {
         let is_ending = timeline.down.is_active() || timeline.superseded.has_occurred();
@@ -108,12 +108,12 @@ fn has_cause(world: &WholeWorld, node: usize, reason: &str) -> Option<bool> {
     Some(match reason {
         "starting" => timeline.unwritten.overlaps(world.at_ms),
         "catching_up" => is_starting || is_misled,
-        "unconfirmed" => timeline.data_loss.has_occurred() || faults.hostile,
+        "unconfirmed" => timeline.data_loss.has_occurred() || faults.hostile || timeline.had_wrong_clock,
         "no_signing_key" => is_starting || faults.key_withdrawn || may_lose_keys,
         "no_wrapping_key" => is_starting || faults.wrapping_keys_replaced || may_lose_keys,
         "store" => timeline.disk_failed.is_active() || timeline.superseded.has_occurred(),
         "clock_jumped" => timeline.had_wrong_clock,
-        "clock_outvoted" | "clock_behind" => is_misled,
+        "clock_outvoted" | "clock_behind" | "long_absence" => is_misled,
         "not_a_member" => faults.membership || faults.hostile,
         "not_admitted" => faults.membership || faults.hostile || faults.link_secret || is_garbled || may_be_unknown,
         "link_secret" => faults.link_secret,

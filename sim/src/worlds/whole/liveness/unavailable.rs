@@ -1,7 +1,7 @@
 //! The check `availability`: every 503 has a cause among the injected faults, and no other 5xx status occurs.
 //!
 //! Faults of the network or of other nodes explain only the few responses that depend on peers, because any node serves
-//! alone. A node that is not ready, or whose disk has failed, still introspects tokens.
+//! alone. A node that is not ready still introspects tokens, unless it knows that it is missing changes.
 
 use anyhow::{Result, bail, ensure};
 use hyper::StatusCode;
@@ -20,7 +20,7 @@ use crate::worlds::client::http::Reply;
 /// The error codes of a 503 in OAuth and in the node's own API.
 const ERROR_CODES: [&str; 2] = ["temporarily_unavailable", "unavailable"];
 /// The reasons for which a node does not know which tokens were revoked, and therefore introspects none.
-const STALE: [&str; 3] = ["starting", "catching_up", "unconfirmed"];
+const STALE: [&str; 6] = ["starting", "catching_up", "unconfirmed", "long_absence", "clock_outvoted", "not_a_member"];
 /// A lookup at peers may take 400 ms, and several gossip rounds. It is certain to finish in that time only if a message
 /// and a commit together take at most this long.
 const FAST_MS: u64 = 10;

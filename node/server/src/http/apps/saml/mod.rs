@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use symbolon_core::apps::saml::{IdentityProvider, ReadIdentityProvider};
 use symbolon_core::ask::{Actor, Refusal, Unavailable};
-use symbolon_core::state::{AppCertificates, Client, SamlCertificate, View};
+use symbolon_core::state::{Activity, AppCertificates, Client, SamlCertificate, View};
 use symbolon_core::time::Wall;
 
 use crate::http::middleware::read::Named;
@@ -57,7 +57,7 @@ pub(in crate::http) fn alarms(view: &View, now: Wall) -> Vec<(&'static str, Stri
 
 async fn provider(app: &App, peer: SocketAddr, id: String) -> Result<IdentityProvider, ApiError> {
     // A stale node could publish a certificate that has since been replaced.
-    if !app.handle.view().readiness.is_ready() {
+    if !app.handle.view().may(Activity::Issue(app.clock.now())) {
         return Err(Unavailable::Down("this node is not ready".into()).into());
     }
     let question = ReadIdentityProvider { app: id.clone() };

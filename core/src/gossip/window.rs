@@ -1,0 +1,49 @@
+//! Adapts the size of messages to a peer's link, so that a large transfer makes progress within the round timeout.
+
+use std::time::Duration;
+
+use crate::config::MAX_PART_BYTES;
+use crate::mutants::{self, Mutant};
+use crate::time::Tick;
+
+/// The first messages are small, so that even a peer behind a slow link learns that it is missing changes.
+const INITIAL_BYTES: usize = 16 << 10;
+const MIN_BYTES: usize = 4 << 10;
+
+/// The most bytes of cells, and separately of expiring entries, in one message to a peer.
+pub(super) struct SendWindow {
+    bytes: usize,
+    /// When the oldest unacknowledged message was sent that the window had cut short, and how long a round may take.
+    filled: Option<(Tick, Duration)>,
+}
+
+impl Default for SendWindow {
+    fn default() -> SendWindow {
+        SendWindow { bytes: INITIAL_BYTES, filled: None }
+    }
+}
+
+impl SendWindow {
+    pub fn bytes(&self) -> usize {
+        if mutants::on(Mutant::SlowTransferCountsAsDone) { MAX_PART_BYTES } else { self.bytes }
+    }
+
+    /// Records that a message had more data to send than fitted.
+    pub fn note_filled(&mut self, round_timeout: Duration, now: Tick) {
+        self.filled.get_or_insert((now, round_timeout));
+    }
+
+    /// Resizes the window by the time that a full message took to arrive.
+    pub fn note_acknowledged(&mut self, now: Tick) {
+        match self.filled.take().map(|(sent, timeout)| (now.since(sent), timeout)) {
+            Some((taken, timeout)) if taken < timeout / 4 => self.bytes = (self.bytes * 2).min(MAX_PART_BYTES),
+            Some((taken, timeout)) if taken > timeout / 2 => self.shrink(),
+            Some(_) | None => {}
+        }
+    }
+
+    /// Halves the window, because a message took too long.
+    pub fn shrink(&mut self) {
+        (self.bytes, self.filled) = ((self.bytes / 2).max(MIN_BYTES), None);
+    }
+}

@@ -1,0 +1,110 @@
+//! Decides when a node that was off has received enough of the changes that it missed.
+
+use std::time::Duration;
+
+use super::Replica;
+use super::parts::Absence;
+use crate::config::MAX_SHORT_STOP;
+use crate::crdt::NodeId;
+use crate::gossip::Peer;
+use crate::mutants::{self, Mutant};
+use crate::time::Wall;
+
+/// An idle node records that it is running at this interval. It is longer than that of purges, which also do.
+const ACTIVITY_INTERVAL: Duration = Duration::from_secs(11 * 60);
+
+impl Replica {
+    /// A node has caught up when an up-to-date peer has had the same data at some time since the node started, or when
+    /// no peer has more to offer. A node with users to import also waits for that import.
+    pub(super) fn catch_up(&mut self) {
+        if self.journal.head().is_caught_up || self.journal.number() == 0 || self.is_recovering() {
+            return;
+        }
+        let (view, is_supported) = (self.journal.durable(), self.supports_recovery());
+        let is_stale = |peer: &Peer| (is_supported && view.mark_of(peer.node).is_some()) || peer.is_absent();
+        let agrees = |peer: &Peer| (peer.has_agreed() || peer.has_synchronized()) && !peer.is_ahead(view);
+        let is_source = |peer: &Peer| match self.recovery.awaited_since() {
+            Some(_) if is_supported => false,
+            _ => (agrees(peer) && !is_stale(peer)) || peer.has_confirmed(self.clock.woke()),
+        };
+        // On a slow link, rounds time out although the transfer makes progress.
+        let is_sending = |peer: &Peer| {
+            peer.has_recent_contact(view, self.clock.tick()) && !mutants::on(Mutant::SlowTransferCountsAsDone)
+        };
+        let is_exhausted = |peer: &Peer| match agrees(peer) {
+            true => is_stale(peer) || !peer.is_reachable(),
+            false => !peer.is_reachable() && !is_sending(peer),
+        };
+        let peers = || self.gossip.peers.values();
+        if peers().any(is_source) || (peers().all(is_exhausted) && !self.lacks_first_transfer()) {
+            self.journal.catch_up(self.clock.now());
+            self.advance_recovery();
+            self.judge_readiness();
+        }
+    }
+
+    /// Returns true if this node was invited into a cluster, and has none of its data yet.
+    fn lacks_first_transfer(&self) -> bool {
+        let (view, own) = (self.journal.durable(), self.keys.node());
+        view.roster.invitation_of(own).is_some()
+            && view.cells.vector().iter().all(|(replica, _)| replica.node == own)
+            && view.last_acceptance().is_none()
+            && !view.pinned.is_empty()
+    }
+
+    /// Returns true while this node waits for its peers after a long absence.
+    pub(super) fn is_absent(&self) -> bool {
+        let limit = self.journal.head().config.gossip.max_absence;
+        let is_long = self.absence.length(self.clock.now()).is_some_and(|length| length > limit);
+        is_long && !self.gossip.peers.is_empty() && !mutants::on(Mutant::AbsenceIgnored)
+    }
+
+    /// Ends the absence once peers have brought this node up to date.
+    pub(super) fn review_absence(&mut self) {
+        if !self.clock.is_doubtful() && !self.is_recovering() && Absence::is_made_up(&self.gossip) {
+            self.end_absence();
+        }
+    }
+
+    fn end_absence(&mut self) {
+        if self.is_absent() {
+            self.journal.touch_meta();
+        }
+        self.absence.end(self.clock.now());
+    }
+
+    /// Carries out the operator's decision to stop waiting for unreachable peers.
+    pub(super) fn stop_waiting_for_peers(&mut self, peer: Option<NodeId>) {
+        match peer {
+            Some(peer) => self.recovery.trust_statements_of(peer),
+            None => self.end_absence(),
+        }
+        self.upkeep.schedule(self.clock.tick());
+    }
+
+    /// Returns true if this node has caught up after a stop so short that waiting for its unreachable peers would cost
+    /// more than it protects.
+    pub(super) fn is_back_from_short_stop(&self) -> bool {
+        self.absence.length(self.clock.now()).is_some_and(|length| length <= MAX_SHORT_STOP)
+            && self.journal.head().is_caught_up
+            && !self.gossip.peers.values().any(|peer| peer.is_reachable() || peer.answers() || peer.has_spoken())
+            && !mutants::on(Mutant::ShortStopWaits)
+    }
+
+    /// The time from which the next process measures its absence, so that a wait survives restarts.
+    pub(super) fn active_at(&self) -> Option<Wall> {
+        match self.absence.start() {
+            start if self.is_absent() => start,
+            None if self.clock.is_doubtful() => None,
+            _ => Some(self.clock.last_trusted()),
+        }
+    }
+
+    /// Writes the time of activity if no other write has done so recently.
+    pub(super) fn record_activity(&mut self) {
+        let [stored, current] = [self.journal.active_at(), self.active_at()].map(Option::unwrap_or_default);
+        if current.since(stored) >= ACTIVITY_INTERVAL || stored.since(current) > self.max_drift() {
+            self.journal.touch_meta();
+        }
+    }
+}

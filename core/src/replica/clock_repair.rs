@@ -1,0 +1,181 @@
+//! Follows the wall clock through errors and corrections: it repairs what a wrong clock did to timestamps, purged
+//! entries and cutoffs, so that the node resumes without a restart.
+
+use std::time::Duration;
+
+use super::Replica;
+use super::boot::fresh_incarnation;
+use super::parts::{MAX_ENTRY_AHEAD, is_confirmed};
+use crate::ask::Change;
+use crate::config::{CUTOFF_TTL, FRAME_WINDOW};
+use crate::crdt::Epoch;
+use crate::gossip::Peer;
+use crate::mutants::{self, Mutant};
+use crate::state::{EntryId, EntryKind, Names, Subject};
+use crate::time::{Now, Wall};
+
+impl Replica {
+    /// Sets the time for the current event.
+    pub(super) fn pass_time(&mut self, now: Now) {
+        if self.clock.pass(now, self.max_drift()) {
+            self.gossip.doubt_clock();
+            self.gossip.peers.values_mut().for_each(|peer| peer.ask_soon(false, now.tick));
+            self.judge_readiness();
+        } else if !self.clock.is_doubtful() {
+            self.journal.note_reading(now);
+        }
+    }
+
+    pub(super) fn max_drift(&self) -> Duration {
+        self.journal.head().config.gossip.max_clock_drift
+    }
+
+    /// Returns true if only a clock that was ahead can have purged up to `mark`.
+    pub(super) fn is_premature(&self, mark: Wall) -> bool {
+        mark > self.clock.wall().after(self.max_drift() * 2) && !mutants::on(Mutant::PurgeMarkUnchecked)
+    }
+
+    /// Updates the doubts about the clock, and repairs the state when they end.
+    pub(super) fn review_clock(&mut self) {
+        let (before, config) = (self.clock.doubts(), self.journal.head().config.clone());
+        self.gossip.expire_clock_votes(&config.gossip, self.clock.tick());
+        self.clock.review(&self.gossip, self.max_drift());
+        if before.outvoted && !self.clock.doubts().outvoted {
+            self.fall_behind();
+        }
+        self.fetch_deleted_entries();
+        self.clock.note_deleted_early(self.is_premature(self.journal.deleted_until()));
+        if self.clock.is_doubtful() {
+            return;
+        }
+        if before != self.clock.doubts() || self.clock.last().wall() > self.journal.head().latest_stamp() {
+            self.continue_after_stamps();
+        }
+        if !self.journal.has_failed() {
+            self.repair_after_correction();
+        }
+        self.correct_boot_time();
+    }
+
+    /// Handles the operator's confirmation that the clock is right. If a fast clock has deleted revocations, every
+    /// credential that they may have covered is revoked.
+    pub(super) fn accept_clock(&mut self) {
+        self.clock.accept();
+        self.continue_after_stamps();
+        self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
+        if !self.journal.has_failed() && self.is_premature(self.journal.deleted_until()) {
+            self.journal.lower_purge_mark(self.purge_horizon());
+            self.change(Change::cut_off(Subject::Everybody), &mut Default::default());
+        }
+        self.judge_readiness();
+    }
+
+    fn repair_after_correction(&mut self) {
+        if self.is_premature(self.journal.head().entries.mark()) {
+            self.journal.lower_purge_mark(self.purge_horizon().max(self.journal.deleted_until()));
+            self.fall_behind(); // Entries below the mark were refused when peers sent them.
+        }
+        let correction = self.clock.take_correction();
+        if correction.forward > self.max_drift() && !mutants::on(Mutant::SlowClockShortensCutoffs) {
+            self.extend_own_cutoffs(correction.forward);
+        }
+        // Peers that shared the fast clock reject this incarnation's earlier timestamps as possible replays.
+        let may_look_replayed = correction.back > FRAME_WINDOW / 2 && !self.gossip.peers.is_empty();
+        if may_look_replayed && !mutants::on(Mutant::ReplayFloorStaysAhead) {
+            let next = fresh_incarnation(self.journal.replica_id().incarnation, self.clock.wall(), &self.crypto);
+            self.continue_as(next);
+        }
+    }
+
+    /// Treats the database as lost if a fast clock has deleted entries that a peer still has. The node then serves only
+    /// after such a peer has confirmed its state.
+    fn fetch_deleted_entries(&mut self) {
+        let is_intact = |peer: &Peer| {
+            peer.confirms_clock()
+                && peer.purge_mark().is_some_and(|mark| !self.is_premature(mark))
+                && self.journal.head().mark_of(peer.node).is_none()
+        };
+        let is_needed = self.is_premature(self.journal.deleted_until()) && !self.journal.has_failed();
+        if is_needed && is_confirmed(&self.gossip) && self.gossip.peers.values().any(is_intact) {
+            self.journal.lower_purge_mark(self.purge_horizon());
+            self.recovery.mark_as_lost(self.clock.tick());
+            self.journal.rewrite_record(0);
+            self.fall_behind();
+        }
+    }
+
+    /// Stops validating until this node has compared its data with a peer again.
+    fn fall_behind(&mut self) {
+        if !self.gossip.peers.is_empty() {
+            self.journal.fall_behind(self.clock.now());
+            self.gossip.peers.values_mut().for_each(Peer::forget_agreement);
+        }
+    }
+
+    /// A cutoff that was written under a slow clock would otherwise expire before the credentials that it revokes.
+    fn extend_own_cutoffs(&mut self, by: Duration) {
+        let (entries, latest) = (self.journal.head().entries.clone(), self.clock.wall().after(CUTOFF_TTL));
+        let cutoffs = EntryId::new(EntryKind::CUTOFF, [0; 16])..=EntryId::new(EntryKind::CUTOFF, [0xff; 16]);
+        let own = self.keys.node();
+        let is_own = |names: Names| names.0.iter().any(|(replica, _)| replica.node == own);
+        for (id, expiry) in entries.range(cutoffs) {
+            if let Some(value) = entries.get(id).filter(|value| Names::read(value).is_some_and(is_own)) {
+                self.journal.add_entry(expiry.after(by).min(latest), *id, value.clone(), true);
+            }
+        }
+    }
+
+    /// Sets the hybrid clock to the greatest timestamp that a right clock can have made. Later ones come from this node's clock before it
+    /// was corrected, or from somebody who signs in this node's name.
+    fn continue_after_stamps(&mut self) {
+        self.journal.note_reading(self.clock.now());
+        let until = self.journal.head().latest_stamp();
+        let stamps = self.journal.head().cells.iter().flat_map(|(_, cell)| cell.ops()).map(|op| op.hlc);
+        let latest = stamps.filter(|stamp| stamp.wall() <= until).max();
+        self.clock.go_on_after(latest.unwrap_or_default());
+    }
+
+    /// Recomputes the boot time if the clock was ahead at boot, because frames sent before that time are rejected. Peers must
+    /// confirm the clock first: one that is behind would admit replays of frames from before the boot. An error within
+    /// `max_clock_drift` passes by itself.
+    fn correct_boot_time(&mut self) {
+        let booted = self.clock.wall().before(self.clock.tick().since(self.clock.woke()));
+        let head = self.journal.head();
+        if booted.after(head.config.gossip.max_clock_drift) >= head.booted || mutants::on(Mutant::BootTimeUncorrected)
+        {
+            return;
+        }
+        if self.clock.is_proven() && self.gossip.peers.values().any(Peer::confirms_clock) {
+            self.journal.correct_boot_time(booted, self.clock.now());
+        }
+    }
+
+    /// The end of the last epoch that is over by every clock within `max_clock_drift`. Nodes purge whole epochs, so
+    /// that they all purge the same entries.
+    fn purge_horizon(&self) -> Wall {
+        let over = self.clock.wall().before(self.max_drift() * 2);
+        Wall(Epoch::of(over).start().0.saturating_sub(1))
+    }
+
+    /// Purges expired entries. A clock that is far ahead would delete entries that are still needed, so a majority must
+    /// have confirmed it first.
+    pub(super) fn purge(&mut self) {
+        if is_confirmed(&self.gossip) {
+            self.journal.limit_expiries(self.journal.head().latest_stamp().after(MAX_ENTRY_AHEAD));
+            self.sweep_app_passwords();
+            self.journal.purge_entries(self.purge_horizon());
+        }
+    }
+
+    /// Removes the app passwords that a cutoff revokes. Not every cutoff comes with a permanent mark, so they could
+    /// otherwise become valid again when it is purged.
+    fn sweep_app_passwords(&mut self) {
+        if self.journal.has_failed() || self.clock.is_doubtful() || !self.upkeep.may_sweep(self.clock.wall()) {
+            return;
+        }
+        let revoked: Vec<_> = self.journal.head().cut_off_app_passwords().collect();
+        for cell in revoked {
+            self.remove(cell);
+        }
+    }
+}

@@ -1,0 +1,347 @@
+//! The availability guarantee: a node that knows that it is missing changes validates nothing, and every other node
+//! serves.
+
+use symbolon_core::admin::{AcceptDatabase, OnBehalfOf, PutPlain, Resume, SetDisabled, SetMembership};
+use symbolon_core::ask::{Actor, Unavailable};
+use symbolon_core::config::{Config, MAX_SHORT_STOP};
+use symbolon_core::login::{LogIn, LoginFault, OpenSession, Passed, SessionFault};
+use symbolon_core::replica::{Event, Row, Table};
+use symbolon_core::state::{Activity, DataKey, EntryId, Scope, StatementKind};
+use symbolon_core::testkit::{self, PASSWORD, USER};
+use symbolon_core::wire::row::{self, Meta};
+
+use crate::common::cluster::{Cluster, Disk, Miss, VoidAll, config, scope};
+use crate::members_common::{Utter, World};
+
+const DAY_MS: u64 = 86_400_000;
+
+fn log_in(cluster: &mut Cluster, place: usize, user: &str, password: &str) -> Result<Passed, LoginFault> {
+    cluster.ask(place, LogIn { username: user.into(), password: password.to_owned().into() })
+}
+
+#[track_caller]
+fn assert_serves(cluster: &mut Cluster, place: usize) {
+    assert_eq!(cluster.reasons(place), [""; 0]);
+    assert!(log_in(cluster, place, USER, PASSWORD).is_ok());
+}
+
+/// No password is checked, so none counts as a wrong guess.
+#[track_caller]
+fn assert_waits(cluster: &mut Cluster, place: usize, reason: &str) {
+    assert!(cluster.reasons(place).contains(&reason), "{:?}", cluster.reasons(place));
+    for password in [PASSWORD, "wrong"] {
+        assert_eq!(log_in(cluster, place, USER, password).err(), Some(LoginFault::NotReady));
+    }
+}
+
+fn three_members() -> World {
+    let mut world = World::of(3);
+    world.cluster.run_ms(10_000);
+    world
+}
+
+fn freeze(cluster: &mut Cluster, place: usize) {
+    cluster.silent.extend((0..cluster.nodes.len()).flat_map(|other| [(place, other), (other, place)]));
+}
+
+fn switch_all_off(cluster: &mut Cluster, duration_ms: u64) {
+    (0..cluster.nodes.len()).for_each(|place| cluster.kill(place));
+    cluster.elapsed_ms += duration_ms;
+}
+
+fn start(cluster: &mut Cluster, place: usize) {
+    cluster.reboot(place);
+    cluster.run_ms(70_000);
+}
+
+fn expel(world: &mut World, place: usize) {
+    let statement = world.by_key(StatementKind::Remove, world.id(place));
+    world.cluster.ask(0, Utter(vec![statement]));
+    world.settle();
+}
+
+fn edit_meta(disk: &mut Disk, edit: impl FnOnce(Meta) -> Meta) {
+    let value = disk.get_mut(&(Table::Meta, row::META_KEY.to_vec())).expect("the node has booted");
+    *value = row::meta(&edit(row::read_meta(value).expect("a meta row")));
+}
+
+fn restore_on_new_machine(cluster: &mut Cluster, place: usize, mut backup: Disk) {
+    let meta = testkit::rows(&backup).find(|row| row.table == Table::Meta).expect("the node has booted");
+    let meta = meta.put_back(cluster.now(place).wall).and_then(Row::with_restored_members);
+    testkit::write(&mut backup, vec![meta.expect("a meta row")]);
+    cluster.nodes[place].disk = backup;
+    cluster.reboot(place);
+}
+
+#[test]
+fn expelled_outvoted_or_unwritable_member_validates_no_session() {
+    let faults: [fn(&mut World); 3] = [
+        |world| expel(world, 2),
+        |world| world.cluster.nodes[2].skew_ms = -20_000,
+        |world| world.cluster.handle(2, Event::WriteFailed { reason: "the disk is full".into() }),
+    ];
+    for fault in faults {
+        let mut world = three_members();
+        let Ok(Passed::In(signed)) = log_in(&mut world.cluster, 2, USER, PASSWORD) else { panic!("no session") };
+        fault(&mut world);
+        world.settle();
+        let session = world.cluster.ask(2, OpenSession { cookie: signed.cookie });
+        assert!(matches!(session, Err(SessionFault::NotYet)), "{:?}", world.cluster.reasons(2));
+        assert_serves(&mut world.cluster, 0);
+    }
+}
+
+#[test]
+fn lone_node_with_a_full_disk_keeps_validating() {
+    let mut cluster = Cluster::of(1);
+    let Ok(Passed::In(signed)) = log_in(&mut cluster, 0, USER, PASSWORD) else { panic!("no session") };
+    cluster.handle(0, Event::WriteFailed { reason: "the disk is full".into() });
+    assert!(cluster.ask(0, OpenSession { cookie: signed.cookie }).is_ok());
+}
+
+#[test]
+fn wrong_password_is_refused_from_the_moment_that_a_peer_freezes() {
+    for (count, user) in [(2, USER), (3, USER), (3, "unknown")] {
+        let mut cluster = Cluster::of(count);
+        freeze(&mut cluster, 1);
+        assert_eq!(log_in(&mut cluster, 0, user, "wrong").err(), Some(LoginFault::BadCredentials));
+    }
+}
+
+#[test]
+fn lookup_does_not_wait_for_a_dead_peer() {
+    for (count, stop) in [(2, freeze as fn(&mut Cluster, usize)), (2, Cluster::kill), (3, freeze)] {
+        let mut cluster = Cluster::of(count);
+        stop(&mut cluster, 1);
+        cluster.run_ms(65_000);
+        let asked_ms = cluster.elapsed_ms;
+        assert_eq!(cluster.try_ask(0, Miss(DataKey::Client("unknown".into()))), Ok(()));
+        assert!(cluster.elapsed_ms - asked_ms < 10);
+        let key = cluster.try_ask(0, Miss(DataKey::TokenKey("unknown".into())));
+        assert_eq!(key.is_ok(), count == 3, "a token's key requires one answer");
+    }
+}
+
+#[test]
+fn changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm() {
+    let mut cluster = Cluster::of(2);
+    let mut small_parts: Config = config("");
+    small_parts.gossip.part_cells = 1;
+    cluster.reconfigure(1, small_parts);
+    cluster.bandwidth = Some(50);
+    (0..40).for_each(|number| cluster.define(1, &format!("s{number}")));
+    cluster.run_ms(300);
+    freeze(&mut cluster, 1);
+    cluster.run_ms(20_000);
+    let lookup = || Miss(DataKey::User("unknown".into()));
+    assert_eq!(cluster.try_ask(0, lookup()), Err(Unavailable::Unheard));
+    assert_eq!(log_in(&mut cluster, 0, USER, "wrong").err(), Some(LoginFault::BadCredentials));
+    cluster.run_ms(45_000);
+    assert_eq!((cluster.try_ask(0, lookup()), cluster.alarms(0)), (Ok(()), vec!["changes_missing"]));
+    cluster.silent.clear();
+    cluster.run_ms(60_000);
+    assert!(cluster.converged() && cluster.alarms(0).is_empty());
+}
+
+#[test]
+fn node_behind_a_slow_link_validates_only_when_it_has_all_changes() {
+    for has_cells in [true, false] {
+        let mut cluster = Cluster::of(2);
+        cluster.kill(1);
+        for number in (0..900).filter(|_| has_cells) {
+            let fields = serde_json::json!({ "description": "x".repeat(150) });
+            cluster.ask(0, PutPlain { fields, ..scope(&format!("s{number}")) }).expect("a valid scope");
+        }
+        let expiry = cluster.now(0).wall.after(std::time::Duration::from_secs(3600));
+        cluster.ask(0, VoidAll((0..4000_u128).map(|id| (EntryId::token(id.to_be_bytes()), expiry)).collect()));
+        cluster.bandwidth = Some(16);
+        cluster.reboot(1);
+        while !cluster.nodes[1].view.may(Activity::Validate) {
+            cluster.run_ms(100);
+            assert!(cluster.elapsed_ms < 120_000, "the transfer does not finish");
+        }
+        assert!(cluster.converged());
+    }
+}
+
+#[test]
+fn invited_node_waits_for_its_first_transfer() {
+    let mut world = World::of(1);
+    let (invitation, newcomer) = (world.invite(0).expect("it is a member"), world.stranger());
+    world.knock(0, newcomer, &invitation).expect("the invitation is valid");
+    world.cluster.split(0, newcomer, true);
+    world.enter(0, newcomer);
+    start(&mut world.cluster, newcomer);
+    assert_waits(&mut world.cluster, newcomer, "catching_up");
+    world.cluster.split(0, newcomer, false);
+    world.cluster.run_ms(40_000);
+    assert_serves(&mut world.cluster, newcomer);
+}
+
+#[test]
+fn restart_without_peers_waits_for_them_only_after_a_longer_stop() {
+    let mut cluster = Cluster::of(2);
+    switch_all_off(&mut cluster, 60_000);
+    cluster.reboot(0);
+    cluster.run_ms(2_000);
+    assert_serves(&mut cluster, 0);
+    switch_all_off(&mut cluster, MAX_SHORT_STOP.as_millis() as u64 + 1);
+    cluster.reboot(0);
+    cluster.run_ms(50_000);
+    assert_eq!(cluster.reasons(0), ["no_signing_key"]);
+    cluster.run_ms(15_000);
+    assert_serves(&mut cluster, 0);
+}
+
+#[test]
+fn long_absence_survives_restarts_and_ends_with_a_majority() {
+    let mut cluster = Cluster::of(4);
+    switch_all_off(&mut cluster, 8 * DAY_MS);
+    for place in [0, 0, 1] {
+        start(&mut cluster, place);
+        assert_waits(&mut cluster, 0, "long_absence");
+    }
+    cluster.lose_disk(2);
+    start(&mut cluster, 2);
+    assert_waits(&mut cluster, 0, "long_absence");
+    assert_waits(&mut cluster, 2, "unconfirmed");
+    start(&mut cluster, 3);
+    (0..4).for_each(|place| assert_serves(&mut cluster, place));
+}
+
+#[test]
+fn long_absence_ends_by_command_or_with_one_peer_that_was_not_absent() {
+    let mut cluster = Cluster::of(4);
+    assert!(cluster.ask(0, Resume { peer: None }).is_err(), "the node is not waiting");
+    switch_all_off(&mut cluster, 62 * DAY_MS);
+    start(&mut cluster, 0);
+    assert!(cluster.try_ask(0, scope("stale")).is_err());
+    let entries = cluster.nodes[0].view.entries.len();
+    cluster.ask(0, Resume { peer: None }).expect("the node is waiting");
+    assert_eq!(cluster.nodes[0].view.entries.len(), entries, "nothing is revoked");
+    for place in [0, 1] {
+        start(&mut cluster, place);
+        assert_serves(&mut cluster, place);
+    }
+}
+
+#[test]
+fn absence_is_measured_again_after_a_clock_correction() {
+    let mut cluster = Cluster::of(2);
+    switch_all_off(&mut cluster, 62 * DAY_MS);
+    cluster.nodes[0].skew_ms = -62 * DAY_MS as i64;
+    start(&mut cluster, 0);
+    assert_serves(&mut cluster, 0);
+    cluster.nodes[0].skew_ms = 0;
+    cluster.run_ms(70_000);
+    assert_waits(&mut cluster, 0, "long_absence");
+    start(&mut cluster, 0);
+    assert_waits(&mut cluster, 0, "long_absence");
+}
+
+#[test]
+fn survivor_lone_node_and_older_database_are_not_absent() {
+    let mut survivor = Cluster::of(2);
+    survivor.kill(1);
+    survivor.elapsed_ms += 62 * DAY_MS;
+    survivor.run_ms(5_000);
+    let (mut lone, mut older) = (Cluster::of(1), Cluster::of(2));
+    switch_all_off(&mut lone, 62 * DAY_MS);
+    switch_all_off(&mut older, 62 * DAY_MS);
+    edit_meta(&mut older.nodes[0].disk, |meta| Meta { active_at: None, ..meta });
+    for mut cluster in [survivor, lone, older] {
+        start(&mut cluster, 0);
+        assert_serves(&mut cluster, 0);
+    }
+}
+
+#[test]
+fn expelled_node_exchanges_no_data_with_a_node_that_was_restored_from_before_the_expulsion() {
+    let mut world = three_members();
+    let backup = world.cluster.nodes[0].disk.clone();
+    world.cluster.kill(2);
+    expel(&mut world, 2);
+    let cluster = &mut world.cluster;
+    switch_all_off(cluster, 1_000);
+    start(cluster, 2);
+    cluster.define(2, "planted");
+    restore_on_new_machine(cluster, 0, backup);
+    cluster.run_ms(10_000);
+    start(cluster, 0);
+    assert_waits(cluster, 0, "unconfirmed");
+    start(cluster, 1);
+    for place in [0, 1] {
+        assert_serves(cluster, place);
+        assert!(cluster.nodes[place].view.get::<Scope>("planted").is_none());
+    }
+}
+
+#[test]
+fn restored_members_are_verified_by_a_named_peer_or_by_marked_peers() {
+    let mut world = three_members();
+    let cluster = &mut world.cluster;
+    let backups: Vec<Disk> = cluster.nodes.iter().map(|node| node.disk.clone()).collect();
+    cluster.kill(2);
+    restore_on_new_machine(cluster, 0, backups[0].clone());
+    cluster.run_ms(10_000);
+    assert_waits(cluster, 0, "unconfirmed");
+    for peer in [None, Some("n1".to_owned()), Some("unknown".to_owned())] {
+        assert!(cluster.ask(0, Resume { peer }).is_err());
+    }
+    cluster.ask(0, Resume { peer: Some("n2".into()) }).expect("n2 is a peer");
+    cluster.run_ms(10_000);
+    assert_serves(cluster, 0);
+
+    switch_all_off(cluster, 1_000);
+    backups.into_iter().enumerate().for_each(|(place, backup)| restore_on_new_machine(cluster, place, backup));
+    cluster.run_ms(10_000);
+    assert_waits(cluster, 1, "unconfirmed");
+    cluster.ask(0, AcceptDatabase).expect("it is unconfirmed");
+    cluster.run_ms(20_000);
+    (0..3).for_each(|place| assert_serves(cluster, place));
+}
+
+#[test]
+fn unconfirmed_node_accepts_only_restrictions() {
+    let mut cluster = Cluster::of(2);
+    let mut with_eva = config("");
+    with_eva.users.push(with_eva.users[0].clone());
+    (with_eva.users[1].name, with_eva.users[1].protected) = ("eva".into(), false);
+    cluster.reconfigure(0, with_eva);
+    cluster.run_ms(3_000);
+    let backup = cluster.nodes[0].disk.clone();
+    switch_all_off(&mut cluster, 1_000);
+    restore_on_new_machine(&mut cluster, 0, backup);
+    let disable = |disabled| OnBehalfOf(Actor::Operator, SetDisabled { name: "eva".into(), disabled });
+    let membership = |belongs| {
+        OnBehalfOf(Actor::Operator, SetMembership { user: "eva".into(), group: testkit::ADMINS.into(), belongs })
+    };
+    assert!(cluster.ask(0, disable(true)).is_ok() && cluster.ask(0, membership(false)).is_ok());
+    assert!(cluster.ask(0, membership(false)).is_err(), "she may be a member in the current data");
+    assert!(cluster.try_ask(0, disable(false)).is_err() && cluster.try_ask(0, membership(true)).is_err());
+    assert!(cluster.try_ask(0, scope("lost")).is_err());
+    start(&mut cluster, 1);
+    assert!(cluster.nodes[1].view.user("eva").expect("she exists").is_disabled);
+    assert!(cluster.ask(0, disable(false)).is_ok());
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn availability_mutants_are_caught() {
+    use symbolon_core::mutants::Mutant::*;
+
+    use crate::common::noticed::notices;
+
+    notices(UnreadyNodeValidates, expelled_outvoted_or_unwritable_member_validates_no_session);
+    notices(WrongGuessUnavailable, wrong_password_is_refused_from_the_moment_that_a_peer_freezes);
+    notices(DeadPeerAwaited, lookup_does_not_wait_for_a_dead_peer);
+    notices(AnnouncementNeverExpires, changes_that_a_dead_peer_announced_turn_from_503_into_an_alarm);
+    notices(SlowTransferCountsAsDone, node_behind_a_slow_link_validates_only_when_it_has_all_changes);
+    notices(ShortStopWaits, restart_without_peers_waits_for_them_only_after_a_longer_stop);
+    notices(AbsenceIgnored, long_absence_survives_restarts_and_ends_with_a_majority);
+    notices(
+        RestoredMembersTrusted,
+        expelled_node_exchanges_no_data_with_a_node_that_was_restored_from_before_the_expulsion,
+    );
+    notices(UnconfirmedNodeWrites, unconfirmed_node_accepts_only_restrictions);
+}

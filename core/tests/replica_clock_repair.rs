@@ -1,0 +1,216 @@
+//! Nodes recover from wrong clocks without a restart, and lose no revocation on the way.
+
+use std::time::Duration;
+
+use symbolon_core::admin::SetDisabled;
+use symbolon_core::config::{CLOCK_SETTLING_TIME, CUTOFF_TTL, MAX_CLOCK_CORRECTION};
+use symbolon_core::replica::{Event, Table};
+use symbolon_core::state::{Activity, EntryId, Subject};
+
+use crate::common::cluster::{Cluster, EPOCH_MS, VoidAll, config};
+
+const HOUR_MS: i64 = 3_600_000;
+const DAY_MS: i64 = MAX_CLOCK_CORRECTION.as_millis() as i64;
+const SETTLED_MS: u64 = CLOCK_SETTLING_TIME.as_millis() as u64 + 5_000;
+const REVOKED: EntryId = EntryId::session([1; 16]);
+
+/// A cluster that has revoked a session which expires in an hour.
+fn with_revocation(count: usize) -> Cluster {
+    let mut cluster = Cluster::of(count);
+    let expiry = cluster.now(0).wall.after(Duration::from_secs(3600));
+    cluster.ask(0, VoidAll(vec![(REVOKED, expiry)]));
+    cluster.run_ms(1_000);
+    cluster
+}
+
+fn set_clocks(cluster: &mut Cluster, count: usize, skew_ms: i64) {
+    cluster.nodes[..count].iter_mut().for_each(|node| node.skew_ms = skew_ms);
+}
+
+fn boot_with_clocks(cluster: &mut Cluster, count: usize, skew_ms: i64) {
+    (0..count).for_each(|place| cluster.kill(place));
+    set_clocks(cluster, count, skew_ms);
+    (0..count).for_each(|place| cluster.reboot(place));
+}
+
+/// Every node issues usable credentials, replicates and has the revocation, and no user was signed out.
+#[track_caller]
+fn assert_healed(cluster: &mut Cluster, case: &str) {
+    for place in 0..cluster.nodes.len() {
+        let (view, now) = (cluster.nodes[place].view.clone(), cluster.now(place));
+        assert_eq!((cluster.reasons(place), cluster.alarms(place)), (vec![], vec![]), "{case}, node {place}");
+        assert!(view.may(Activity::Issue(now)), "{case}");
+        assert!(!view.has_expired(now.wall.after(Duration::from_secs(30)), now.wall), "{case}");
+        assert!(view.entries.contains(&REVOKED) && !view.entries.contains(&Subject::Everybody.entry()), "{case}");
+        cluster.define(place, &format!("healed{place}"));
+    }
+    cluster.run_ms(5_000);
+    assert!(cluster.converged(), "{case}");
+}
+
+#[test]
+fn wrong_clock_at_boot_heals_within_two_minutes_of_its_correction() {
+    for (count, wrong) in [(1, 1), (2, 1), (2, 2), (3, 1), (3, 2), (3, 3)] {
+        for skew_ms in [-(EPOCH_MS as i64), -HOUR_MS, 2 * HOUR_MS, DAY_MS] {
+            let mut cluster = with_revocation(count);
+            boot_with_clocks(&mut cluster, wrong, skew_ms);
+            cluster.run_ms(70_000);
+            set_clocks(&mut cluster, wrong, 0);
+            cluster.run_ms(100_000);
+            assert_healed(&mut cluster, &format!("{wrong} of {count} clocks off by {skew_ms} ms"));
+        }
+    }
+}
+
+#[test]
+fn node_without_reachable_peers_trusts_a_stepped_clock_after_it_has_settled() {
+    for (count, step_ms) in [(1, 15_000), (1, -15_000), (2, 15_000), (3, -HOUR_MS)] {
+        let mut cluster = Cluster::of(count);
+        (1..count).for_each(|place| cluster.kill(place));
+        set_clocks(&mut cluster, 1, step_ms);
+        cluster.run_ms(SETTLED_MS - 10_000);
+        assert_eq!(cluster.reasons(0), ["clock_jumped"]);
+        cluster.run_ms(10_000);
+        assert_eq!(cluster.reasons(0), [""; 0]);
+    }
+}
+
+#[test]
+fn in_a_pair_only_the_clock_that_just_booted_yields() {
+    let mut cluster = Cluster::of(2);
+    boot_with_clocks(&mut cluster, 1, -HOUR_MS);
+    cluster.run_ms(300_000);
+    assert!(cluster.reasons(0).contains(&"clock_outvoted"));
+    assert_eq!((cluster.reasons(1), cluster.alarms(1)), (vec![], vec!["clock_disagreement"]));
+}
+
+#[test]
+fn pair_that_boots_together_with_different_clocks_serves_with_an_alarm() {
+    let mut cluster = Cluster::of(2);
+    cluster.kill(1);
+    boot_with_clocks(&mut cluster, 1, HOUR_MS);
+    cluster.run_ms(3_000);
+    cluster.reboot(1);
+    cluster.run_ms(300_000);
+    for place in 0..2 {
+        assert_eq!((cluster.reasons(place), cluster.alarms(place)), (vec![], vec!["clock_disagreement"]));
+    }
+}
+
+#[test]
+fn two_clocks_that_disagree_with_each_other_do_not_outvote_the_third() {
+    let mut cluster = Cluster::of(3);
+    (cluster.nodes[0].skew_ms, cluster.nodes[1].skew_ms) = (HOUR_MS, -HOUR_MS);
+    cluster.run_ms(120_000);
+    assert_eq!([0, 1, 2].map(|place| cluster.nodes[place].view.may(Activity::Validate)), [false, false, true]);
+}
+
+#[test]
+fn votes_expire_when_the_voters_are_switched_off() {
+    let mut cluster = Cluster::of(3);
+    boot_with_clocks(&mut cluster, 2, HOUR_MS);
+    cluster.run_ms(60_000);
+    assert_eq!(cluster.reasons(2), ["clock_outvoted"]);
+    (0..2).for_each(|place| cluster.kill(place));
+    cluster.run_ms(80_000);
+    assert_eq!(cluster.reasons(2), [""; 0]);
+}
+
+#[test]
+fn shared_fast_clock_heals_after_replay_floors_have_risen() {
+    let mut cluster = with_revocation(2);
+    set_clocks(&mut cluster, 2, 2 * HOUR_MS);
+    for round in 0..10 {
+        cluster.run_ms(30_000);
+        cluster.define(round % 2, &format!("fast{round}"));
+    }
+    set_clocks(&mut cluster, 2, 0);
+    cluster.run_ms(100_000);
+    assert_healed(&mut cluster, "a shared fast clock");
+}
+
+#[test]
+fn entries_that_a_fast_clock_purged_are_restored_after_a_restart() {
+    let mut cluster = with_revocation(1);
+    boot_with_clocks(&mut cluster, 1, 2 * HOUR_MS);
+    cluster.run_ms(5_000);
+    assert!(!cluster.nodes[0].view.entries.contains(&REVOKED));
+    boot_with_clocks(&mut cluster, 1, 0);
+    cluster.run_ms(SETTLED_MS);
+    assert_healed(&mut cluster, "a restart");
+    cluster.elapsed_ms += (DAY_MS + 2 * HOUR_MS) as u64;
+    cluster.run_ms(5_000);
+    let key = (Table::Expiring, symbolon_core::wire::row::entry_key(REVOKED));
+    assert!(!cluster.nodes[0].disk.contains_key(&key), "the row is deleted a day after its expiry");
+}
+
+#[test]
+fn revocations_that_a_fast_clock_deleted_return_from_a_peer() {
+    let mut cluster = with_revocation(3);
+    boot_with_clocks(&mut cluster, 2, 3 * DAY_MS);
+    cluster.run_ms(10_000);
+    cluster.kill(2);
+    set_clocks(&mut cluster, 2, 0);
+    cluster.run_ms(120_000);
+    assert!((0..2).all(|place| cluster.reasons(place).contains(&"clock_behind")));
+    cluster.reboot(2);
+    cluster.run_ms(60_000);
+    assert_healed(&mut cluster, "one clock was right");
+}
+
+#[test]
+fn revocations_that_every_node_deleted_require_the_operator_on_one_node() {
+    for count in [1, 2] {
+        let mut cluster = with_revocation(count);
+        boot_with_clocks(&mut cluster, count, 3 * DAY_MS);
+        cluster.run_ms(10_000);
+        boot_with_clocks(&mut cluster, count, 0);
+        cluster.run_ms(120_000);
+        let reasons = &cluster.nodes[0].view.readiness.reasons;
+        assert!(reasons.iter().any(|(name, text)| *name == "clock_behind" && text.contains("--accept-clock")));
+        cluster.handle(0, Event::AcceptClock);
+        cluster.run_ms(100_000);
+        for place in 0..count {
+            assert_eq!(cluster.reasons(place), [""; 0]);
+            assert!(cluster.nodes[place].view.entries.contains(&Subject::Everybody.entry()));
+        }
+    }
+}
+
+#[test]
+fn cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction() {
+    for correct in [set_clocks, boot_with_clocks] {
+        let mut cluster = Cluster::of(2);
+        let mut with_eva = config("");
+        (with_eva.users[0].name, with_eva.users[0].protected) = ("eva".into(), false);
+        cluster.reconfigure(0, with_eva);
+        cluster.run_ms(3_000);
+        (0..2).for_each(|place| cluster.kill(place));
+        cluster.elapsed_ms += 40 * DAY_MS as u64;
+        boot_with_clocks(&mut cluster, 1, -40 * DAY_MS);
+        cluster.ask(0, SetDisabled { name: "eva".into(), disabled: true }).expect("she exists");
+        let needed_until = cluster.now(1).wall.after(CUTOFF_TTL);
+        correct(&mut cluster, 1, 0);
+        cluster.reboot(1);
+        cluster.run_ms(SETTLED_MS);
+        for node in &cluster.nodes {
+            assert!(node.view.entries.expiry(&Subject::User("eva").entry()) >= Some(needed_until));
+        }
+    }
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn clock_mutants_are_caught() {
+    use symbolon_core::mutants::Mutant::*;
+
+    use crate::common::noticed::notices;
+
+    notices(StableClockDistrusted, node_without_reachable_peers_trusts_a_stepped_clock_after_it_has_settled);
+    notices(OneVoteOutvotes, in_a_pair_only_the_clock_that_just_booted_yields);
+    notices(ClockVotesNeverExpire, votes_expire_when_the_voters_are_switched_off);
+    notices(ReplayFloorStaysAhead, shared_fast_clock_heals_after_replay_floors_have_risen);
+    notices(PurgeMarkUnchecked, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
+    notices(PurgeIsFinal, entries_that_a_fast_clock_purged_are_restored_after_a_restart);
+    notices(SlowClockShortensCutoffs, cutoff_under_a_slow_clock_lasts_its_full_time_after_the_correction);
+}
