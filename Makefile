@@ -17,11 +17,14 @@ export PATH := $(PYTHON_HOME)/bin:$(LINTERS_HOME)/bin:$(PATH)
 on = $(filter-out 0,$(1))
 DEMO_FLAGS = $(if $(call on,$(INTERACTIVE)),--interactive) $(if $(call on,$(SHORT)),--short)
 
-# The cargo profile of the demo. The tests use `dev` too, so they reuse its build.
+# The cargo profile. The demo, replays and tests share one `dev` build. Targets that need speed default to `release`,
+# and packages and benchmarks to `dist`, which adds link-time optimization.
 PROFILE = dev
 TARGET = $(or $(CARGO_TARGET_DIR),target)
-# Naming one small test makes cargo choose the same features of every dependency as it does for `make test`.
-BINARIES = --workspace --bins --test closed_pipe
+# Naming one small test makes cargo choose the same features of every dependency as it does for `make test`. This one
+# is the snapshot test that the README runs.
+BINARIES = --workspace --bins --test scenarios
+BUILD = $(CARGO) build --locked --profile $(PROFILE) $(if $(filter dev,$(PROFILE)),$(BINARIES),--bins)
 MUTANTS = --features symbolon-core/mutants,symbolon-sim/mutants
 # The raft-rs example is a separate workspace.
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
@@ -29,7 +32,7 @@ RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 # The suites of `make e2e`. Each is a script in node/e2e.
 SUITES = acme alerts apps browser clients debugger forward-auth helm kerberos keycloak ldap ldap-server lifecycle mcp migrate openapi packages porcupine proxies saml upgrade
 
-SIM = $(CARGO) run --locked --quiet --release --bin symbolon-sim --
+SIM = $(TARGET)/$(PROFILE:dev=debug)/symbolon-sim
 flag = $(if $(2),--$(1) $(2))
 # What `make sim SEEDS=…` passes on.
 FLEET = $(call flag,world,$(WORLD)) $(call flag,jobs,$(JOBS)) $(call flag,shard,$(SHARD)) $(call flag,budget,$(BUDGET)) $(call flag,keep,$(KEEP))
@@ -43,13 +46,14 @@ deps: ## install the optional test dependencies: Debian packages such as slapd, 
 	@PYTHON_HOME='$(PYTHON_HOME)' LINTERS_HOME='$(LINTERS_HOME)' .ci/deps
 
 .PHONY: build
-build: tools ## build `symbolon` and `symbolon-sim` in release mode
-	$(CARGO) build --locked --release --bins
+build: PROFILE = release
+build: tools ## build `symbolon` and `symbolon-sim` in release mode; PROFILE=dev is the demo's build
+	$(BUILD)
 
 .PHONY: demo
 demo: tools ## run three real nodes through scenarios/demo.toml; SHORT=1 is quick, INTERACTIVE=1 leaves them up, PROFILE=release is optimized
-	$(CARGO) build --locked --profile $(PROFILE) $(BINARIES)
-	$(TARGET)/$(PROFILE:dev=debug)/symbolon-sim run scenarios/demo.toml --world live $(DEMO_FLAGS)
+	$(BUILD)
+	$(SIM) run scenarios/demo.toml --world live $(DEMO_FLAGS)
 
 .PHONY: test
 test: tools ## run every test of the default features
@@ -89,13 +93,15 @@ fmt: tools ## format all code
 	$(CARGO) fmt $(RAFT)
 
 .PHONY: packages
-packages: PROFILE = release
+packages: PROFILE = dist
 packages: tools ## build archives, .deb files and container images for x86-64 and ARM: make packages [VERSION=1.2.3] [ARCHES=amd64] [PROFILE=demo] [FEATURES=kerberos] [PROGRAM=…]
 	@VERSION='$(VERSION)' ARCHES='$(ARCHES)' PROFILE='$(PROFILE)' FEATURES='$(FEATURES)' PROGRAM='$(PROGRAM)' packages/all
 
 .PHONY: bench
-bench: build ## run the benchmarks; prints a table and writes target/bench/summary.json
-	$(CARGO) bench --locked -p symbolon-core
+bench: PROFILE = dist
+bench: tools ## run the benchmarks; prints a table and writes target/bench/summary.json
+	$(BUILD)
+	$(CARGO) bench --locked --profile $(PROFILE) -p symbolon-core
 	$(SIM) bench
 
 .PHONY: mutants
@@ -103,7 +109,9 @@ mutants: tools ## search for every mutant with fresh seeds, shrink its plan, and
 	$(CARGO) run --locked --quiet --release -p symbolon-sim --features mutants --bin symbolon-sim -- mutants $(or $(ARGS),--compare 10)
 
 .PHONY: sim
-sim: build ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=]; or any simulator command, ARGS='run …'
+sim: PROFILE = release
+sim: tools ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [JOBS=] [SHARD=1/4] [BUDGET=] [KEEP=] [PROFILE=dev]; or any simulator command, ARGS='run …'
+	$(BUILD)
 	$(SIM) $(if $(SEEDS),fuzz --seeds $(SEEDS) $(FLEET),$(or $(ARGS),--help))
 
 .PHONY: fuzz
@@ -111,7 +119,8 @@ fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEE
 	@KEEP='$(call on,$(KEEP))' .ci/fuzz $(or $(TIME),60) $(TARGETS)
 
 .PHONY: replay
-replay: $(if $(SEED),build,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=38`))) ## replay a seed or a scenario and print its timeline: make replay SEED=38 [WORLD=]
+replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=38`))) ## replay a seed or a scenario and print its timeline: make replay SEED=38 [WORLD=] [PROFILE=release]
+	$(BUILD)
 	$(SIM) replay $(SEED) $(call flag,world,$(WORLD))
 
 .PHONY: docs

@@ -7,5 +7,6 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    symbolon_sim::simulation::set_commit(symbolon_commit::commit!());
     symbolon_sim::cli::main()
 }

@@ -1,5 +1,7 @@
 //! The simulated worlds as the engine runs them: their seeds, their planted bugs, and the build that they belong to.
 
+use std::sync::OnceLock;
+
 use clap::ValueEnum;
 use symbolon_engine::fleet::{STEPS_MISSING_TARGET, STEPS_TOTAL};
 use symbolon_engine::search::{Branch, Exploration, Outline};
@@ -197,9 +199,17 @@ fn engine_verdict(verdict: quick::Verdict, steps: Vec<Step>) -> symbolon_engine:
     }
 }
 
+static COMMIT: OnceLock<&str> = OnceLock::new();
+
+/// Sets the commit that [`build`] reports, which is otherwise `unknown`. Only the first call has an effect. The binary
+/// supplies it, so that a new commit does not rebuild this library.
+pub fn set_commit(commit: &'static str) {
+    COMMIT.get_or_init(|| commit);
+}
+
 /// The commit and the lock file of this build. Both are fixed when the testbed is built, so nothing is read from the machine that it runs on.
 pub fn build() -> Build {
-    let commit = env!("SYMBOLON_COMMIT");
+    let commit = COMMIT.get().copied().unwrap_or("unknown");
     let lock = blake3::hash(include_bytes!("../../Cargo.lock")).to_string();
     Build { commit: commit.get(..SHORT).unwrap_or(commit).to_owned(), lock: lock[..SHORT].to_owned() }
 }

@@ -142,7 +142,7 @@ fn merge_refuses_results_that_do_not_belong_together() {
         std::fs::write(&file, text.replacen(from, to, 1)).expect("the directory is there");
         file.to_str().expect("the path is text").to_owned()
     };
-    let stamp = symbolon_sim::simulation::build();
+    let stamp = binary_build();
     let text = std::fs::read_to_string(&first).expect("the output was written");
     let head = text.lines().next().expect("the head is there").to_owned();
     let cases = [
@@ -163,9 +163,19 @@ fn merge_refuses_results_that_do_not_belong_together() {
     assert!(message.contains("nowhere.jsonl"), "{message}");
 }
 
+/// The build of the binary, which alone is stamped with the commit.
+fn binary_build() -> symbolon_engine::Build {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let output = said(0, &["fuzz", "--seeds", "0..1", "--json"]);
+    let (_, rest) = output.split_once("\"commit\":\"").expect("the first line names the commit");
+    let commit = rest.split('"').next().unwrap_or_default().to_owned();
+    assert!(commit != "unknown" || !root.join(".git/logs/HEAD").exists(), "the binary is not stamped");
+    symbolon_engine::Build { commit, ..symbolon_sim::simulation::build() }
+}
+
 #[test]
 fn a_failure_begins_with_the_command_that_repeats_it() {
-    let stamp = symbolon_sim::simulation::build();
+    let stamp = binary_build();
     let text = said(1, &["fuzz", "--seeds", "1..300", "--jobs", "1", "--failures", "1", "--bug", "lose-writes"]);
     let mut lines = text.lines();
     let line = lines.next().expect("there is a line");
