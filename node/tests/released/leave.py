@@ -5,6 +5,7 @@ Run it with the binary of a commit that was released, and add that commit to REL
     python3 node/tests/released/leave.py target/release/symbolon $(git rev-parse --short HEAD)
 """
 import base64
+import functools
 import hashlib
 import hmac
 import html
@@ -26,11 +27,11 @@ import urllib.request
 
 BIN, COMMIT = os.path.abspath(sys.argv[1]), sys.argv[2]
 OUT = os.path.join(os.path.dirname(os.path.abspath(__file__)), COMMIT)
-NEEDED = ["symbolon.toml", "users.toml", "identity.key", "identity.peers", "identity.cluster", "tls/ca.pem", "data/symbolon.db"]
+NEEDED = ["symbolon.toml", "users.toml", "identity.key", "identity.peers", "identity.cluster", "identity.imports", "tls/ca.pem", "data/symbolon.db"]
 
 
 def run(*arguments, typed=""):
-    return subprocess.run([BIN, *arguments], input=typed, capture_output=True, text=True, check=True).stdout
+    return subprocess.run([BIN, *arguments], input=typed, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
 class Stay(urllib.request.HTTPRedirectHandler):
@@ -131,10 +132,58 @@ def use(url, left):
     eva = Browser(url)
     eva.sign_in("to=/ui/account", "eva", left["eva"]["password"])
     page, _ = eva.ask("/ui/account/authenticator", {})
-    secret = re.search(r"Type this into the app: <code>([^<]*)", page)[1].replace(" ", "")
+    secret = re.search(r"secret=([A-Z2-7]+)", page)[1]
     page, _ = eva.ask("/ui/account/authenticator/confirm", {"hidden": value(page, "hidden"), "code": authenticator_code(secret)})
     codes = re.search(r'<pre id="codes">([^<]*)', page)[1].split()
     left["eva"] |= {"authenticator": secret, "recovery_code": codes[0]}
+
+
+def fill_more(node, url, left, top):
+    """Adds the objects that exist since e7f74b7, and records how the API shows them."""
+    node("app", "add", "wiki", "https://wiki.example", "protect=true", "public_paths=/health")
+    node("app", "add", "mail", "ldap=true", "for=staff", "second_factor=required")
+    node("app", "add", "crm", "saml_entity_id=https://crm.example", "saml_acs_urls=https://crm.example/acs")
+    node("app", "add", "tools", "mcp_resource=https://tools.example/mcp", "scope=orders.read")
+    node("app", "deny", "crm", "eva")
+    node("settings", "set", "pages", "name=Example Org", "accent=#0b6a5c")
+    node("settings", "set", "policies", "min_password_length=14")
+    node("settings", "set", "upstream.work", "title=Work", "issuer=https://work.example", "client_id=c", "client_secret=-", typed="secret\n")
+    node("invitation", "create", "open", "--uses", "5", "--group", "staff")
+    node("invitation", "revoke", json.loads(node("--json", "invitation", "create", "revoked"))["id"])
+
+    password = "quiet harbor lantern"
+    with open(os.path.join(top, "users.csv"), "w") as out:
+        out.write('username,groups,password_hash\nivy,imported,"%s"\n' % run("user", "hash", typed=password + "\n").strip())
+    node("import", "csv", out.name, "--yes")
+    os.mkdir(os.path.join(top, "files"))
+    with open(os.path.join(top, "files", "main.toml"), "w") as out:
+        out.write('name = "main"\n[groups.applied]\n[users.max]\ngroups = ["applied"]\n')
+    node("apply", os.path.dirname(out.name), "--yes")
+    for name in ["ben", "kim"]:
+        node("user", "add", name, "--group", "admins", typed=password + "\n")
+
+    def api_token(name, owner):
+        return json.loads(node("--json", "token", "create", name, "--role", "admin", "--owner", owner))["token"]
+
+    def app_password(user):
+        browser = Browser(url)
+        browser.sign_in("to=/ui/account", user, password)
+        page, _ = browser.ask("/ui/account/app-passwords", {"app": "wiki", "name": "script", "days": ""})
+        return user + ":" + re.search(r'id="app-password">([^<]+)', page)[1]
+
+    left["api_tokens"] = {"valid": [api_token("valid", "ben")], "revoked": [api_token("revoked", "ben"), api_token("disabled-owner", "kim")]}
+    left["app_passwords"] = {"valid": [app_password("ben")], "revoked": [app_password("kim"), app_password("ivy")]}
+    node("token", "revoke", "revoked")
+    node("user", "disable", "kim")
+    node("user", "enable", "kim")
+    node("session", "end", "wiki", "--app-of", "ivy")
+    node("user", "rename", "ben", "benjamin")
+    left["passwords"] = {name: password for name in ["ben", "benjamin", "ivy", "kim"]}
+    paths = ["clients/wiki", "clients/mail", "clients/crm", "clients/tools", "users/benjamin", "users/ivy", "users/max", "invitations",
+             "settings/pages", "settings/policies", "settings/upstream.work", "saml-certificates"]
+    bearer = {"Authorization": "Bearer " + left["api_tokens"]["valid"][0]}
+    left["objects"] = {path: json.loads(Browser(url).ask("/api/admin/" + path, headers=bearer)[0]) for path in paths}
+    assert not any("error" in shown for shown in left["objects"].values()), left["objects"]
 
 
 def commands(path=()):
@@ -181,8 +230,10 @@ def main():
     try:
         while not is_ready(url):
             time.sleep(0.1)
-        left = fill(lambda *arguments, typed="": run("--config", config, *arguments, typed=typed), url)
+        node = functools.partial(run, "--config", config)
+        left = fill(node, url)
         use(url, left)
+        fill_more(node, url, left, top)
         people = json.loads(run("--config", config, "user", "list", "--json"))
         left["eva"]["sub"] = next(user["sub"] for user in people if user["username"] == "eva")
         interface = names(json.loads(Browser(url).ask("/api/openapi.json")[0]))

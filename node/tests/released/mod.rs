@@ -18,7 +18,7 @@ use tempfile::TempDir;
 /// A store of version 1.
 const FORMER: &str = "fe771d8";
 /// The released builds, oldest first. `released/leave.py` creates the directory for another one.
-const RELEASES: &[&str] = &["12b34a1", "12eaf8d"];
+const RELEASES: &[&str] = &["12b34a1", "12eaf8d", "e7f74b7"];
 
 fn released(commit: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(commit)

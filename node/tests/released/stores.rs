@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use data_encoding::BASE32_NOPAD;
+use hyper::Request;
 use serde_json::{Value, json};
 use symbolon_core::login::totp;
 use symbolon_core::time::{Now, Wall};
@@ -159,4 +160,58 @@ async fn assert_whole(expected: &Value, dir: TempDir) {
     let recovery = expected["eva"]["recovery_code"].as_str().expect("a code");
     world.json("POST", "/api/auth/login", Some(with(recovery))).await.expect(200);
     world.login("tom", "tom tom tom tom").await.expect(401);
+}
+
+/// Asserts that `now` has every value of `released`. Objects may have gained fields.
+fn assert_contains(now: &Value, released: &Value, path: &str) {
+    match released {
+        Value::Object(fields) => {
+            fields.iter().for_each(|(name, value)| assert_contains(&now[name], value, &format!("{path}.{name}")));
+        }
+        Value::Array(items) => {
+            assert_eq!(now.as_array().map(Vec::len), Some(items.len()), "{path}");
+            items.iter().enumerate().for_each(|(index, item)| assert_contains(&now[index], item, path));
+        }
+        _ => assert_eq!(now, released, "{path}"),
+    }
+}
+
+/// The status of a request with this credential. The other headers are those of a forward auth check.
+async fn status_with(world: &World, path: &str, authorization: String) -> u16 {
+    let mut request = Request::get(path).header("authorization", authorization);
+    for (name, value) in [("proto", "https"), ("host", "wiki.example"), ("method", "GET"), ("uri", "/")] {
+        request = request.header(format!("x-forwarded-{name}"), value);
+    }
+    world.send(request.body(Default::default()).expect("a request")).await.status
+}
+
+#[tokio::test]
+async fn stores_since_e7f74b7_keep_their_settings_apps_and_credentials() {
+    for release in RELEASES.iter().skip_while(|release| **release != "e7f74b7") {
+        let expected = expected(release);
+        let world = open(left_by(release), &expected).await;
+        for (state, status) in [("valid", 200), ("revoked", 401)] {
+            let secrets =
+                |kind: &str| expected[kind][state].as_array().expect("a list").iter().filter_map(Value::as_str);
+            for token in secrets("api_tokens") {
+                assert_eq!(
+                    status_with(&world, "/api/admin/users", format!("Bearer {token}")).await,
+                    status,
+                    "{token}"
+                );
+            }
+            for login in secrets("app_passwords") {
+                let basic = format!("Basic {}", STANDARD.encode(login));
+                assert_eq!(status_with(&world, "/forward-auth/wiki/check", basic).await, status, "{login}");
+            }
+        }
+        world.login("ada", expected["ada"]["password"].as_str().expect("a password")).await.expect(200);
+        for (path, released) in expected["objects"].as_object().expect("an object") {
+            let now = world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200).json();
+            assert_contains(&now, released, path);
+        }
+        for (user, password) in expected["passwords"].as_object().expect("an object") {
+            world.login(user, password.as_str().expect("a password")).await.expect(200);
+        }
+    }
 }
