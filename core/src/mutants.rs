@@ -297,6 +297,11 @@ pub enum Mutant {
     UnknownKeyRevoked,
     // Denials.
     DenyLoses,
+    // Providers, disks and networks.
+    SilentUpstreamCountsAsFresh,
+    TrustedBrowserRenewsAuthTime,
+    RowDamageUnrecognized,
+    SilentAddressBlocksHost,
 }
 
 #[cfg(not(feature = "mutants"))]

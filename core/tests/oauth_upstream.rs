@@ -6,7 +6,10 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use symbolon_core::ask::{Call, Change, Context, Known, Outcome, Question, Work, Worked};
 use symbolon_core::config::Upstream;
-use symbolon_core::login::{LogInFromUpstream, LoggedIn, OpenSession, Passed, TieUpstream, UpstreamFault, Vouched};
+use symbolon_core::login::{
+    FactorProof, LogInFromUpstream, LoggedIn, OpenSession, Passed, ShowSecondFactor, TieUpstream, TrustBrowser,
+    UpstreamFault, Vouched,
+};
 use symbolon_core::oauth::*;
 use symbolon_core::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, CellId, Collection, Group, Member, Membership, Profile, Sub,
@@ -599,4 +602,51 @@ fn an_account_is_tied_to_whoever_is_signed_in_and_to_nobody_else_afterwards() {
     tie(&mut play, tom).expect("it is his");
     assert_eq!(tie(&mut play, eva).expect_err("it is his"), UpstreamFault::Taken);
     assert_eq!(play.log_in(&second).expect("he is known").session.user, "tom");
+}
+
+#[test]
+fn a_sign_in_without_auth_time_is_fresh_only_after_prompt_login() {
+    let cases = [
+        (REQUEST.to_owned(), false),
+        (String::new(), false),
+        (format!("{REQUEST}&prompt=select_account"), false),
+        (format!("{REQUEST}&prompt=login"), true),
+        ("to=/ui/account".to_owned(), true),
+    ];
+    for (request, is_fresh) in cases {
+        let mut play = Play::new();
+        let who = play.travel(&request).expect("a valid sign-in");
+        let session = play.log_in(&who).expect("a user").session;
+        assert_eq!(session.may_change(&play.world.view, play.world.now), is_fresh, "{request}");
+        assert_eq!(session.may_empower(&play.world.view, play.world.now), is_fresh, "{request}");
+    }
+}
+
+#[test]
+fn a_trusted_browser_keeps_the_authentication_time_of_the_provider() {
+    let mut play = Play::new();
+    let who = play.travel(REQUEST).expect("a valid sign-in");
+    let first = play.log_in(&who).expect("a user").session;
+    play.world.put(
+        "ada",
+        &Authenticator { sub: first.sub, secret: [1; AUTHENTICATOR_SECRET_BYTES], added: NOW, resets: None },
+    );
+    let cookie = play.decide(&TrustBrowser { user: "ada".into() }, "").0.expect("a cookie");
+    let Ok(Passed::Half(ticket)) = play.decide(&LogInFromUpstream(who), "").0 else { panic!("no ticket") };
+    let question = ShowSecondFactor { ticket: ticket.0, proof: FactorProof::TrustedBrowser(cookie) };
+    let cookie = play.decide(&question, "").0.expect("the browser is trusted").cookie;
+    let session = play.decide(&OpenSession { cookie }, "").0.expect("a session");
+    assert_eq!(session.authenticated, first.authenticated);
+    assert!(session.authenticated < play.world.now);
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn mutants_that_count_a_silent_sign_in_as_fresh_are_caught() {
+    use symbolon_core::mutants::Mutant;
+
+    use crate::common::noticed::notices;
+
+    notices(Mutant::SilentUpstreamCountsAsFresh, a_sign_in_without_auth_time_is_fresh_only_after_prompt_login);
+    notices(Mutant::TrustedBrowserRenewsAuthTime, a_trusted_browser_keeps_the_authentication_time_of_the_provider);
 }

@@ -84,6 +84,9 @@ pub(super) struct Halfway {
     /// The cutoffs that were known.
     #[n(4)]
     pub known: String,
+    /// When the user authenticated at an upstream provider, which can be long before `since`.
+    #[n(5)]
+    pub authenticated: Option<Wall>,
 }
 
 /// Continues a sign-in with the second factor.
@@ -178,11 +181,25 @@ pub(super) fn open(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Resu
     opened.map(|(cookie, session)| LoggedIn { cookie, session }).ok_or(LoginFault::NotReady)
 }
 
+/// Sets the authentication time of a new session to that at an upstream provider, if there is one.
+pub(super) fn backdate(on: &Context<'_>, new: LoggedIn, at: Option<Wall>) -> Result<LoggedIn, LoginFault> {
+    let Some(at) = at else { return Ok(new) };
+    let session = session::Session { authenticated: at.min(on.now.wall), ..new.session };
+    session::cookie(on, &session).map(|cookie| LoggedIn { cookie, session }).ok_or(LoginFault::NotReady)
+}
+
 impl Halfway {
     /// A first factor that was accepted just now.
     pub fn new(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> Halfway {
         let known = on.state.cutoffs(&[Subject::Everybody, Subject::User(user)]).to_text();
-        Halfway { user: user.to_owned(), sub, since: on.now.wall, first: first.to_owned(), known }
+        Halfway {
+            user: user.to_owned(),
+            sub,
+            since: on.now.wall,
+            first: first.to_owned(),
+            known,
+            authenticated: None,
+        }
     }
 
     /// The ticket for the second factor.
@@ -268,7 +285,9 @@ impl Decision for ShowSecondFactor {
                 (vec![used], vec![first.as_str(), amr::CODE, amr::SEVERAL])
             }
             FactorProof::TrustedBrowser(cookie) if is_trusted(on, &halfway, cookie) => {
-                (Vec::new(), vec![first.as_str()])
+                // The cookie does not show that the user is present, so the time of the first factor applies.
+                let at = halfway.authenticated.filter(|_| !mutants::on(Mutant::TrustedBrowserRenewsAuthTime));
+                return Ok((backdate(on, open(on, user, *sub, &[first])?, at)?, Vec::new()));
             }
             FactorProof::TrustedBrowser(_) => return Err(LoginFault::WrongCode.into()),
         };

@@ -9,9 +9,8 @@ mod profile;
 use serde_json::{Map, Value};
 
 use super::directory::{DirectoryStatus, standing};
-use super::password::LoggedIn;
 use super::second::{self, Passed};
-use super::session::{self, Session, amr};
+use super::session::{Session, amr};
 use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::config::Upstream;
 use crate::fault::Invalid;
@@ -181,10 +180,10 @@ pub(super) fn let_in(
         DirectoryStatus::Silent => return Err(UpstreamFault::NotReady.into()),
     });
     let passed = match second::admit(on, &user, sub, first) {
-        Ok(Passed::In(LoggedIn { session, .. })) => {
-            let authenticated = who.authenticated.unwrap_or(on.now.wall).min(on.now.wall);
-            let session = Session { authenticated, ..session };
-            session::cookie(on, &session).map(|cookie| Passed::In(LoggedIn { cookie, session }))
+        Ok(Passed::In(new)) => second::backdate(on, new, who.authenticated).ok().map(Passed::In),
+        Ok(Passed::Half(_)) if who.authenticated.is_some() && !on.state.must_enrol(&user) => {
+            let halfway = second::Halfway::new(on, &user, sub, first);
+            second::Halfway { authenticated: who.authenticated, ..halfway }.ticket(on).ok().map(Passed::Half)
         }
         Ok(half) => Some(half),
         Err(_) => None,

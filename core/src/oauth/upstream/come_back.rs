@@ -12,13 +12,14 @@ use super::{
 use crate::ask::{Call, Context, Outcome, Question, Stop};
 use crate::config::{Upstream, UpstreamAuthMethod, UpstreamProtocol};
 use crate::login::{UpstreamFault, Vouched};
+use crate::mutants::{self, Mutant};
 use crate::oauth::Form;
 use crate::oauth::near_miss::{NearMiss, explained};
 use crate::oauth::sealed::{self, SealedKind, UnsealFault};
 use crate::state::View;
 use crate::time::Wall;
 
-/// A sign-in counts as this old if the provider neither supports `prompt=login` nor says when the person signed in.
+/// A sign-in counts as this old if the provider neither received `prompt=login` nor reports when the user signed in.
 const UNPROVEN_MS: u64 = 3600 * 1000;
 /// The issuer of Sign in with Apple.
 const APPLE: &str = "https://appleid.apple.com";
@@ -187,14 +188,16 @@ fn authenticated(
             journey.max_age_s.is_some_and(|most_s| at_s.saturating_add(most_s).saturating_add(LEEWAY_S) < now_s);
         is_old || journey.must_ask && at_s.saturating_add(LEEWAY_S) < journey.begun.seconds()
     };
-    let asks_anew = metadata.takes_prompt("login");
+    // Without `prompt=login`, the provider may have reused a session of any age.
+    let was_prompted =
+        metadata.takes_prompt("login") && (journey.must_ask || mutants::on(Mutant::SilentUpstreamCountsAsFresh));
     match claims.get("auth_time").and_then(Value::as_u64) {
         Some(at_s) if is_late(at_s) => {
             Err(UpstreamFault::Untrue("the provider did not ask you to sign in again").into())
         }
         Some(at_s) => Ok(Some(Wall(at_s.saturating_mul(1000)))),
         None if journey.max_age_s.is_some() => Err(UpstreamFault::Unproven.into()),
-        None if asks_anew => Ok(None),
+        None if was_prompted => Ok(None),
         None if journey.must_ask && !journey.leads_to_us() => Err(UpstreamFault::Unproven.into()),
         // The person may see their account. To change it they have to sign in again.
         None => Ok(Some(Wall(on.now.wall.0.saturating_sub(UNPROVEN_MS)))),
