@@ -23,10 +23,13 @@ const FORBIDDEN: &[(&str, &str)] = &[
     ("HashSet", "a `BTreeSet`, whose order is the same in every process"),
     ("RandomState", "a hash whose key comes from the node's entropy"),
     ("TcpStream::connect", "the `Dial` port in the node, and `Socket::connect` in the simulator"),
+    ("tcp::connect", "the `Dial` port"),
 ];
 /// The files that may open connections.
 const DIALING: &[&str] = &[
     "node/server/src/net/dial.rs",
+    "node/server/src/net/fetch/route.rs",
+    "node/server/src/net/tcp.rs",
     "node/server/src/cluster/link/session.rs",
     "node/server/src/mail/smtp.rs",
     "sim/src/worlds/whole/socket.rs",
@@ -59,6 +62,23 @@ fn nondeterminism(sources: &[Source]) -> Vec<Finding> {
 #[test]
 fn simulated_code_has_no_source_of_nondeterminism() {
     uphold("determinism::simulated_code_has_no_source_of_nondeterminism", &nondeterminism(source::project()));
+}
+
+#[test]
+fn the_node_opens_tcp_connections_in_one_place() {
+    let in_node = |file: &&Source| ["node/src/", "node/server/src/"].iter().any(|dir| file.path.starts_with(dir));
+    let mut findings = Vec::new();
+    for file in source::project().iter().filter(in_node).filter(|file| !file.path.ends_with("/net/tcp.rs")) {
+        for line in source::lines_with_word(&file.code, "TcpStream::connect") {
+            findings.push(Finding::new(
+                &file.path,
+                line,
+                "one silent address blocks this connection",
+                "`tcp::connect`",
+            ));
+        }
+    }
+    uphold("determinism::the_node_opens_tcp_connections_in_one_place", &findings);
 }
 
 #[test]

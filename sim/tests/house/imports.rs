@@ -127,6 +127,7 @@ const SERVER: Layers = &[
         "mail::message",
         "net::callers",
         "net::connection_limits",
+        "net::tcp",
         "net::urls",
         "net::write_timeout",
         "pki::dn",

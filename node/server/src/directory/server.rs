@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ldap3::controls::RawControl;
-use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions};
+use ldap3::{
+    Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions, StdStream,
+};
 use rustls::ClientConfig;
 use tokio::sync::OnceCell;
 use tokio::task::JoinHandle;
@@ -14,6 +16,7 @@ use zeroize::Zeroizing;
 use super::DirectoryError;
 use super::verdict::{BindVerdict, PASSWORD_POLICY, verdict};
 use crate::config;
+use crate::net::tcp;
 use crate::pki::tls;
 use crate::runtime::task;
 
@@ -126,8 +129,7 @@ impl Servers {
     async fn open(&self, url: &str) -> Result<LdapSession, String> {
         // An address that begins with ldaps:// uses TLS from the start, regardless of the STARTTLS setting.
         let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(!self.is_plain);
-        let (connection, ldap) =
-            LdapConnAsync::with_settings(settings, url).await.map_err(|e| explain_connection(&e, url))?;
+        let (connection, ldap) = dial(settings, url).await.map_err(|e| explain_connection(&e, url))?;
         let _driving = Driving(task::spawn(async move {
             if let Err(problem) = connection.drive().await {
                 tracing::debug!(%problem, "LDAP connection failed");
@@ -144,6 +146,15 @@ impl Servers {
         session.kind = *self.kind.get_or_try_init(|| session.find_kind()).await?;
         Ok(session)
     }
+}
+
+/// Opens the socket for ldap3, which would wait for each of the host's addresses in turn.
+async fn dial(settings: LdapConnSettings, url: &str) -> Result<(LdapConnAsync, Ldap), LdapError> {
+    let parsed = url::Url::parse(url)?;
+    let host = parsed.host_str().ok_or(url::ParseError::EmptyHost)?;
+    let port = parsed.port().unwrap_or(if parsed.scheme() == "ldaps" { 636 } else { 389 });
+    let stream = tcp::connect(format!("{host}:{port}")).await?.into_std()?;
+    LdapConnAsync::with_settings(settings.set_std_stream(StdStream::Tcp(stream)), url).await
 }
 
 /// Why a connection could not be opened, with the remedy.

@@ -18,7 +18,6 @@ use mail_send::{Credentials, SmtpClient};
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, AUTH_XOAUTH2, EXT_SMTP_UTF8, EXT_START_TLS, EhloResponse, Response};
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use zeroize::Zeroizing;
 
@@ -27,7 +26,7 @@ use crate::config::{self, MailServer, Settings};
 use crate::crypto::secret_text;
 use crate::mail::message::{Message, Sender, with_ascii_domain};
 use crate::net::dial::Stream;
-use crate::net::urls;
+use crate::net::{tcp, urls};
 use crate::pki::tls::{self, TlsError};
 use crate::runtime::ports::{Mail, Pending, Relay, Unsent};
 
@@ -163,11 +162,10 @@ impl SmtpRelay {
 
     async fn connect(&self) -> Result<(Client, EhloResponse<String>), Unsent> {
         let (host, port) = (self.at.host.as_str(), self.at.port);
-        let connecting = tokio::time::timeout(COMMAND_TIMEOUT, TcpStream::connect((host, port)));
+        let connecting = tokio::time::timeout(COMMAND_TIMEOUT, tcp::connect((host, port)));
         let stream = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         let stream = stream.map_err(|problem| self.away(&format!("cannot be reached: {problem}")))?;
         let is_near = stream.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
-        stream.set_nodelay(true).ok();
         let mut client: Client = client(Box::new(stream));
         if self.at.is_tls {
             client = self.secure(client).await?;

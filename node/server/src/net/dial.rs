@@ -12,11 +12,10 @@ use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::net::callers::NOBODY_BEHIND;
-use crate::net::urls;
+use crate::net::{tcp, urls};
 use crate::runtime::ports::Pending;
 use crate::runtime::task;
 
@@ -39,8 +38,7 @@ pub struct TcpDial;
 impl Dial for TcpDial {
     fn dial(&self, host: String, port: u16) -> Pending<io::Result<Box<dyn Stream>>> {
         Box::pin(async move {
-            let stream = TcpStream::connect((host.as_str(), port)).await?;
-            stream.set_nodelay(true)?;
+            let stream = tcp::connect((host.as_str(), port)).await?;
             Ok(Box::new(stream) as Box<dyn Stream>)
         })
     }

@@ -7,5 +7,6 @@ pub mod dial;
 pub mod fetch;
 pub mod listeners;
 pub mod server;
+pub mod tcp;
 pub mod urls;
 pub mod write_timeout;

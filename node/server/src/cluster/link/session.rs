@@ -8,12 +8,13 @@ use std::sync::Arc;
 use rustls_pki_types::{IpAddr as TlsIpAddr, Ipv4Addr, ServerName};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::PinnedPeer;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::tls::{self, Identity};
 use crate::net::dial::Stream;
 use crate::net::server::Listen;
+use crate::net::tcp;
 use crate::runtime::handle::Handle;
 use crate::runtime::ports::Pending;
 
@@ -72,8 +73,7 @@ impl Sessions for TlsSessions {
     fn call(&self, peer: Arc<PinnedPeer>, place: Arc<str>) -> Pending<io::Result<(Session, IpAddr)>> {
         let tls = TlsConnector::from(self.identity.client(peer.gossip_key));
         Box::pin(async move {
-            let stream = TcpStream::connect(&*place).await?;
-            stream.set_nodelay(true)?;
+            let stream = tcp::connect(&*place).await?;
             let address = stream.peer_addr()?.ip();
             // The peer is identified by its key. Its name is neither sent nor compared.
             let nobody = ServerName::IpAddress(TlsIpAddr::V4(Ipv4Addr::from([0; 4])));

@@ -1,6 +1,6 @@
 //! The route of an outgoing request: directly to an address that the guard allows, or through a proxy.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use symbolon_core::uri::without_scheme;
 use super::guard::Guard;
 use crate::config::ProxySettings;
 use crate::net::dial::{self, Dial, Dialler, Stream, Target, TcpDial};
-use crate::net::urls;
+use crate::net::{tcp, urls};
 use crate::pki::tls;
 use crate::runtime::task;
 
@@ -80,14 +80,10 @@ impl Connector {
 
     /// Connects to the very address that was checked, so DNS cannot substitute another one.
     async fn connect_directly(&self, source: UrlSource, target: &Target) -> Result<Box<dyn Stream>, String> {
-        let mut problem = String::new();
-        for address in self.guard.select(source, &resolve(target).await?)? {
-            match TcpDial.dial(address.to_string(), target.port).await {
-                Ok(stream) => return Ok(stream),
-                Err(error) => problem = format!("{}: {error}", target.authority),
-            }
-        }
-        Err(problem)
+        let allowed = self.guard.select(source, &resolve(target).await?)?;
+        let addresses: Vec<_> = allowed.into_iter().map(|address| SocketAddr::new(address, target.port)).collect();
+        let stream = tcp::connect(addresses.as_slice()).await;
+        Ok(Box::new(stream.map_err(|error| format!("{}: {error}", target.authority))?))
     }
 
     /// The host and port to which the proxy is asked to connect.
