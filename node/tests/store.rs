@@ -267,3 +267,20 @@ async fn the_scrub_reads_what_the_rows_say() {
     assert_eq!(report(&mut store).await, Report::Scrubbed { sound: false });
     store.store.close().await;
 }
+
+#[test]
+fn an_io_error_is_attributed_to_a_full_disk_only_if_space_is_low() {
+    use rusqlite::ffi::{Error, SQLITE_BUSY, SQLITE_FULL, SQLITE_IOERR_SHMSIZE};
+    let cases = [
+        (SQLITE_IOERR_SHMSIZE, 4096, true),
+        (SQLITE_IOERR_SHMSIZE, 1 << 30, false),
+        (SQLITE_FULL, 1 << 30, true),
+        (SQLITE_BUSY, 0, false),
+    ];
+    for (code, free_bytes, is_full) in cases {
+        let source = rusqlite::Error::SqliteFailure(Error::new(code), None);
+        let error = StoreError::Sqlite { path: "symbolon.db".into(), source }.with_free_space(free_bytes);
+        assert_eq!(error.to_string().contains(&format!("{free_bytes} bytes free")), is_full, "{error}");
+        assert!(!error.is_corrupt(), "{error}");
+    }
+}

@@ -45,6 +45,16 @@ pub enum StoreError {
     /// The file is damaged or not a database.
     #[error("{path} is damaged: {source}")]
     Damaged { path: PathBuf, source: rusqlite::Error },
+    /// The file system has no space for the database.
+    #[error(
+        "cannot open {path}, because the disk is full ({free_bytes} bytes free): free some space or enlarge the disk, \
+         but do not delete the database's -wal file"
+    )]
+    Full {
+        path: PathBuf,
+        /// The space that is available to the node's user.
+        free_bytes: u64,
+    },
     /// Any other error of SQLite.
     #[error("{path}: {source}")]
     Sqlite { path: PathBuf, source: rusqlite::Error },
@@ -57,13 +67,32 @@ pub enum StoreError {
     },
 }
 
+/// With less free space than this, a failed write is attributed to the disk being full.
+const LOW_SPACE_BYTES: u64 = 1 << 20;
+
 impl StoreError {
+    /// Converts this error to [`StoreError::Full`] if a lack of space explains it. SQLite reports only a general I/O
+    /// error when it cannot extend its shared-memory file.
+    pub fn with_free_space(self, free_bytes: u64) -> StoreError {
+        let is_full = |source: &rusqlite::Error| match source.sqlite_error_code() {
+            Some(ErrorCode::SystemIoFailure | ErrorCode::CannotOpen) => free_bytes < LOW_SPACE_BYTES,
+            code => code == Some(ErrorCode::DiskFull),
+        };
+        match self {
+            StoreError::Sqlite { path, source } if is_full(&source) => StoreError::Full { path, free_bytes },
+            StoreError::Io { path, source } if source.kind() == std::io::ErrorKind::StorageFull => {
+                StoreError::Full { path, free_bytes }
+            }
+            other => other,
+        }
+    }
+
     /// Returns true if the file is a damaged database. A file that is not a database at all may belong to another
     /// program, so the node must not move it.
     pub fn is_corrupt(&self) -> bool {
         match self {
-            StoreError::Damaged { source, .. } => source.sqlite_error_code() == Some(ErrorCode::DatabaseCorrupt),
-            StoreError::Locked(_) | StoreError::Newer { .. } => false,
+            StoreError::Damaged { source, .. } => source.sqlite_error_code() != Some(ErrorCode::NotADatabase),
+            StoreError::Locked(_) | StoreError::Newer { .. } | StoreError::Full { .. } => false,
             StoreError::ReadOnly(_) | StoreError::Mode { .. } => false,
             StoreError::Former { .. } | StoreError::Sqlite { .. } | StoreError::Io { .. } => false,
         }

@@ -8,8 +8,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
-use rusqlite::{Connection, ErrorCode, OpenFlags};
+use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
+use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{Content, Recovered, Row, Table};
+use symbolon_core::wire::row;
 use tokio::sync::mpsc;
 
 use super::trail_index::TrailIndex;
@@ -52,14 +54,17 @@ impl SqliteStorage {
     fn trail_index(&self) -> MutexGuard<'_, TrailIndex> {
         self.trail_index.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl Storage for SqliteStorage {
-    fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
+    fn open_and_load(
+        &self,
+        reports: mpsc::UnboundedSender<Report>,
+    ) -> Result<(Box<dyn Store>, Recovered), StoreError> {
         let lock = lock(&self.path)?;
         let import_record = imports::read(&imports::beside(&self.peers))?;
         create_private(&self.path)?;
         let mut connection = connect(&self.path)?;
+        // This comes before any row is read, because the tables of a newer schema could look damaged.
+        supported_version(&self.path, &connection)?;
         if former::is_former(&connection).map_err(|source| classify(&self.path, source))? {
             former::bring_up(&self.path, &self.peers, connection)?;
             connection = connect(&self.path)?;
@@ -79,6 +84,15 @@ impl Storage for SqliteStorage {
         let writer = StoreWriter::start(connection, self.path.clone(), self.peers.clone(), lock, reports)
             .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
         Ok((Box::new(writer), recovered))
+    }
+}
+
+impl Storage for SqliteStorage {
+    fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
+        self.open_and_load(reports).map_err(|error| match self.room() {
+            Some(space) => error.with_free_space(space.free_bytes),
+            None => error,
+        })
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {
@@ -159,13 +173,19 @@ pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
     Ok(connection)
 }
 
-pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreError> {
+/// Returns the schema version, unless it is newer than this build supports.
+fn supported_version(path: &Path, connection: &Connection) -> Result<u32, StoreError> {
     let sqlite = |source| classify(path, source);
     let found: u32 = connection.pragma_query_value(None, "user_version", |row| row.get(0)).map_err(sqlite)?;
     if found > SCHEMA_VERSION {
         return Err(StoreError::Newer { path: path.to_owned(), found, known: SCHEMA_VERSION });
     }
-    if found < SCHEMA_VERSION {
+    Ok(found)
+}
+
+pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreError> {
+    let sqlite = |source| classify(path, source);
+    if supported_version(path, connection)? < SCHEMA_VERSION {
         let mut script = String::from("BEGIN;");
         for table in Table::ALL {
             let name = table.name();
@@ -175,7 +195,9 @@ pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreE
         script += &format!("PRAGMA user_version = {SCHEMA_VERSION}; COMMIT;");
         connection.execute_batch(&script).map_err(sqlite)?;
     }
-    connection.execute_batch(trail::TABLE).map_err(sqlite)
+    connection.execute_batch(trail::TABLE).map_err(sqlite)?;
+    // Booting does not read this table, but with a damaged column name every write would fail.
+    connection.prepare("SELECT id, at_ms, line FROM audit").map(drop).map_err(sqlite)
 }
 
 /// Rows in each batch that the reading thread hands over.
@@ -189,19 +211,48 @@ fn load(connection: Connection) -> rusqlite::Result<(Connection, Recovered)> {
     thread::scope(|scope| {
         let reading = scope.spawn(move || {
             let mut batch = Vec::with_capacity(ROWS_AT_ONCE);
+            let mut versions = RowVersions::default();
             let outcome = each_row(&connection, |row| {
+                versions.observe(&row);
                 batch.push(Content::of(row));
                 if batch.len() == ROWS_AT_ONCE {
                     sender.send(std::mem::replace(&mut batch, Vec::with_capacity(ROWS_AT_ONCE))).ok();
                 }
             });
             sender.send(batch).ok();
-            outcome.map(|()| connection)
+            outcome.and_then(|()| versions.check()).map(|()| connection)
         });
         let recovered = batches.into_iter().flatten().collect();
         let connection = reading.join().expect("reading a row does not panic")?;
         Ok((connection, recovered))
     })
+}
+
+/// The format versions that occur in a database. A migration rewrites all rows at once, so a mix of versions is damage,
+/// and not the work of a newer build.
+#[derive(Default)]
+struct RowVersions {
+    has_current: bool,
+    has_other: bool,
+}
+
+impl RowVersions {
+    fn observe(&mut self, row: &Row) {
+        match row.value.as_deref().filter(|_| row.table != Table::Secrets).and_then(row::version) {
+            // Pinned peers may have just been copied from the peers file, so they do not show the database's version.
+            Some(row::VERSION) => self.has_current |= row.table != Table::Pinned,
+            Some(_) => self.has_other = true,
+            None => {}
+        }
+    }
+
+    fn check(&self) -> rusqlite::Result<()> {
+        if self.has_current && self.has_other {
+            let problem = "the rows have different format versions".to_owned();
+            return Err(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_CORRUPT), Some(problem)));
+        }
+        Ok(())
+    }
 }
 
 /// Passes every row that a replica needs for booting to `take`.
@@ -222,6 +273,26 @@ pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
             StoreError::Damaged { path: path.to_owned(), source }
         }
         Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(path.to_owned()),
+        _ if contradicts_schema(&source) && !mutants::on(Mutant::RowDamageUnrecognized) => {
+            StoreError::Damaged { path: path.to_owned(), source }
+        }
         _ => StoreError::Sqlite { path: path.to_owned(), source },
+    }
+}
+
+/// Returns true if a value or a column is not what this store wrote. SQLite checks types only when it writes, and does not
+/// report such damage as corruption.
+fn contradicts_schema(error: &rusqlite::Error) -> bool {
+    use rusqlite::Error;
+    match error {
+        Error::InvalidColumnType(..)
+        | Error::FromSqlConversionFailure(..)
+        | Error::IntegralValueOutOfRange(..)
+        | Error::Utf8Error(..) => true,
+        // These failures have no error code of their own.
+        Error::SqlInputError { msg, .. } | Error::SqliteFailure(_, Some(msg)) => {
+            msg.starts_with("no such column") || msg.contains("has no column named")
+        }
+        _ => false,
     }
 }

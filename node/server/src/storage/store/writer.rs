@@ -103,11 +103,14 @@ fn read_through(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
     let sqlite = |source| classify(path, source);
     let connection = connect(path)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
+    if verdict != "ok" {
+        return Ok(false);
+    }
     // A single transaction, so that all rows belong to the same state.
     let moment = connection.unchecked_transaction().map_err(sqlite)?;
     let (mut audit, mut is_readable) = (auditor.clone().begin(), true);
     each_row(&moment, |row| is_readable = is_readable && audit.take(row).is_ok()).map_err(sqlite)?;
-    Ok(verdict == "ok" && is_readable && audit.is_sound())
+    Ok(is_readable && audit.is_sound())
 }
 
 /// Writes groups of batches until the store is closed or the queue has no sender left.
