@@ -195,3 +195,38 @@ fn member_list_reports_an_expelled_node_in_new_and_released_fields() {
     assert_eq!(after["put_out"], after["expelled"], "{after}");
     assert_eq!(after["expelled"][0]["standing"], "put_out", "{after}");
 }
+
+#[test]
+fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
+    let mut trio = Trio::start();
+    let warns = |trio: &Trio, command: &str| {
+        let output = trio.ask(0, &Vec::from_iter(command.split(' ')), "secret 1\n");
+        assert!(output.status.success(), "{command}: {output:?}");
+        String::from_utf8_lossy(&output.stderr).contains("WARNING")
+    };
+    assert!(!warns(&trio, "user add eva --wait all"));
+    trio.stop(2);
+    assert!(!warns(&trio, "user disable eva --wait 1 --timeout 60"), "one peer is enough");
+    trio.stop(1);
+    let add_wiki = "app add wiki https://wiki.example protect=true for=crew";
+    for (command, is_revocation) in [
+        ("user enable eva", false),
+        ("user add tom", false),
+        ("user set eva name=Eva", false),
+        ("group add crew", false),
+        ("group add-member crew eva", false),
+        ("group remove-member crew eva", true),
+        (add_wiki, false),
+        ("app set wiki for=crew,admins", false),
+        ("app set wiki for=admins", true),
+        ("app set wiki second_factor=required", true),
+        ("app deny wiki eva", true),
+        ("app delete wiki", true),
+        (add_wiki, false),
+        ("session end wiki --app-of eva", true),
+        ("user disable eva", true),
+        ("user delete tom", true),
+    ] {
+        assert_eq!(warns(&trio, &format!("{command} --timeout 0.01")), is_revocation, "{command}");
+    }
+}

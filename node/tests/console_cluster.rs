@@ -368,4 +368,9 @@ async fn whoever_saves_hears_where_it_holds() {
     other.stop().await;
     let page = save(&[("description", "Everybody")]).await;
     assert!(page.contains("<b>Saved.</b> Replication to "), "{page}");
+    assert!(!page.contains("unreplicated-revocation"), "{page}");
+
+    let deleted = alice.post("/ui/groups/staff/delete", &[]).await.expect(303);
+    let page = html(&alice.get(deleted.header("location")).await.expect(200));
+    assert!(page.contains("id=\"unreplicated-revocation\""), "{page}");
 }

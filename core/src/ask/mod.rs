@@ -10,6 +10,7 @@ mod change;
 mod decision;
 mod outcome;
 mod receipt;
+mod revoking;
 
 use std::any::Any;
 use std::fmt;
@@ -22,6 +23,7 @@ pub use change::Change;
 pub use decision::{Decided, Decision, Stop};
 pub use outcome::{Attested, Call, Context, Inquiry, Known, Outcome, Unavailable, UrlSource, Work, Worked};
 pub use receipt::{Holders, Receipt, WriteConcern};
+pub use revoking::is_revocation;
 
 use crate::crypto::Crypto;
 use crate::fault::Invalid;

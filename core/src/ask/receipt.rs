@@ -37,4 +37,14 @@ pub struct Receipt {
     pub peers: usize,
     /// Whether the write concern, if there was one, was met.
     pub concern_met: bool,
+    /// Whether the change [is a revocation](super::is_revocation). The node's HTTP interface sets this for requests with
+    /// a write concern; without one, `held_by` is always empty.
+    pub is_revocation: bool,
+}
+
+impl Receipt {
+    /// Returns true if the change is a revocation, and the node has peers of which none has acknowledged it.
+    pub fn is_unreplicated_revocation(&self) -> bool {
+        self.is_revocation && self.changed && self.peers > 0 && self.held_by.is_empty()
+    }
 }

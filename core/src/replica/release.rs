@@ -74,7 +74,11 @@ impl Replica {
         let wanted = concern.map_or(0, |concern| self.wanted_holders(concern.holders));
         let Some(concern) = concern.filter(|_| peers > 0) else {
             let concern_met = wanted == 0;
-            return self.go_on(call, answer, Receipt { changed, held_by: Vec::new(), peers, concern_met });
+            return self.go_on(
+                call,
+                answer,
+                Receipt { changed, held_by: Vec::new(), peers, concern_met, ..Receipt::default() },
+            );
         };
         let (view, all) = (self.journal.durable(), !changed);
         let own = self.journal.replica_id();
@@ -102,7 +106,7 @@ impl Replica {
         let WaitingCaller { call, answer, wanted, changed, needed, .. } = waiting;
         let held_by = needed.holders(&self.gossip);
         let concern_met = held_by.len() >= wanted;
-        let receipt = Receipt { changed, held_by, peers: self.gossip.peers.len(), concern_met };
+        let receipt = Receipt { changed, held_by, peers: self.gossip.peers.len(), concern_met, ..Receipt::default() };
         self.go_on(call, answer, receipt);
     }
 

@@ -14,6 +14,10 @@ pub struct Receipt {
     pub peers: usize,
     /// Whether the change reached as many peers as the `wait` parameter requested.
     pub concern_met: bool,
+    /// Present and true if the change revokes access, and no peer had stored it when the wait ended. The peers still grant
+    /// that access, and the revocation is lost if this node is lost before it replicates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unreplicated_revocation: Option<bool>,
     /// A consequence of the change that requires attention.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

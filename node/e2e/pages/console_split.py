@@ -90,7 +90,7 @@ def split(stage, person):
     person.see("Eva Morel can’t use Grafana")
     person.look("split-why")
     person.press("Add to staff")
-    person.read("is pending and will complete automatically")
+    person.read("is pending.")
     newcomer.open("/ui/my-apps")
     newcomer.read("Grafana")
     try_grafana(stage, person, newcomer, secret)
@@ -118,7 +118,7 @@ def connect_for_staff(stage: Stage, person: Person) -> str:
     person.press("Connect")
     person.see("Grafana is connected")
     person.read("Restricted to staff.")
-    person.read("is pending and will complete automatically")
+    person.read("is pending.")
     person.look("split-connected")
     return person.page.locator("pre").first.inner_text().split("client_secret = ")[1].split("\n")[0]
 

@@ -11,6 +11,7 @@ mod openapi;
 mod ops;
 mod pages;
 mod peer;
+mod revocation_probe;
 
 use std::net::IpAddr;
 use std::panic::AssertUnwindSafe;
@@ -442,7 +443,11 @@ impl App {
         concern: Option<WriteConcern>,
     ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
+        let probe = revocation_probe::RevocationProbe::default();
+        let question = if concern.is_some() { probe.wrap(question) } else { question };
         let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
-        answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))
+        let (answer, receipt) =
+            answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;
+        Ok((answer, Receipt { is_revocation: probe.is_revocation(), ..receipt }))
     }
 }

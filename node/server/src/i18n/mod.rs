@@ -249,6 +249,7 @@ texts! {
     console: Console {
         skip, menu, overview, apps, people, groups, nodes, audit, advanced, my_apps, on_node(node), saved, deleted,
         held_by_all(count), held_by(count, total), not_yet(names), everywhere(count), not_everywhere(names), not_yours,
+        revocation_unreplicated, revocation_unreplicated_lead,
         not_yours_lead(link)
     }
     save_bar: SaveBar {

@@ -325,6 +325,9 @@ async fn made(
 /// Reads the receipt in the response to a change.
 fn applied(reply: Reply, wait: &WaitArgs) -> Result<Applied, Failure> {
     let receipt: Receipt = reply.decode()?;
+    if receipt.unreplicated_revocation == Some(true) {
+        warn_of_unreplicated_revocation();
+    }
     let (held, peers) = (receipt.held_by.len(), receipt.peers);
     let replicated = match wait.wait.is_some() && !receipt.concern_met {
         true => Err(Failure::Lagging(format!(
@@ -336,6 +339,19 @@ fn applied(reply: Reply, wait: &WaitArgs) -> Result<Applied, Failure> {
         false => Ok(()),
     };
     Ok(Applied { reply, receipt, replicated })
+}
+
+/// Prints the warning once, even if the command makes several changes.
+fn warn_of_unreplicated_revocation() {
+    static WARNING: std::sync::Once = std::sync::Once::new();
+    WARNING.call_once(|| {
+        eprintln!(
+            "WARNING: no other node has confirmed this revocation.\n  \
+             The other nodes keep granting access until they receive it, and it is lost if this node is lost first.\n  \
+             Repeat the command on another node, or keep this node running until `symbolon status` shows that its \
+             peers have caught up."
+        );
+    });
 }
 
 /// Which nodes hold a change, as the end of a sentence.

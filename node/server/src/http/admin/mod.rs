@@ -204,9 +204,10 @@ fn receipt_alone(receipt: &Receipt, wait: &Wait, warning: Option<String>) -> Res
 }
 
 fn render_receipt(receipt: &Receipt) -> receipt::Receipt {
-    let &Receipt { changed, ref held_by, peers, concern_met } = receipt;
+    let &Receipt { changed, ref held_by, peers, concern_met, .. } = receipt;
     let held_by = held_by.iter().map(ToString::to_string).collect();
-    receipt::Receipt { changed, held_by, peers, concern_met, warning: None }
+    let unreplicated_revocation = receipt.is_unreplicated_revocation().then_some(true);
+    receipt::Receipt { changed, held_by, peers, concern_met, unreplicated_revocation, warning: None }
 }
 
 /// The view for imports and configurations. A node that is behind its peers may lack objects, import markers and

@@ -52,6 +52,8 @@ pub(in crate::http) struct Done {
     pub(in crate::http) what: Words<'static>,
     /// The nodes that hold the change; `None` on a lone node.
     pub(in crate::http) held: Option<Held>,
+    /// Whether the change is a revocation that no peer has acknowledged.
+    pub(in crate::http) is_unreplicated_revocation: bool,
 }
 
 // Askama copies a layout into each page that extends it. Its large parts are templates of their own, compiled once.
@@ -105,6 +107,7 @@ impl Frame {
         let what = parameter(query, "done").and_then(|what| done(&reader.app.text, &what));
         let lacks = parameter(query, "lacks").unwrap_or_default();
         let held = (!view.pinned.is_empty()).then(|| Held::read(&view, &lacks));
+        let is_unreplicated_revocation = held.is_some() && parameter(query, "unreplicated").is_some();
         let node = name_of(&view, view.identity.node).unwrap_or_default();
         let pulse = match reader.is_admin() {
             true => reader.app.watch.drawn(&reader.app, &reader.app.text).part("pulse").to_owned(),
@@ -119,7 +122,7 @@ impl Frame {
             is_admin: reader.is_admin(),
             is_helper: reader.is_helper(),
             has_peers: !view.pinned.is_empty(),
-            done: what.map(|what| Done { what: what.into_owned(), held }),
+            done: what.map(|what| Done { what: what.into_owned(), held, is_unreplicated_revocation }),
         }
     }
 

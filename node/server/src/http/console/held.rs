@@ -53,6 +53,12 @@ pub(super) fn lacking(view: &View, receipt: &Receipt) -> String {
     ids.join(".")
 }
 
+/// The query string for a page that confirms a change. `done` is a keyword of [`super::frame`].
+pub(super) fn confirmation_query(view: &View, done: &str, receipt: &Receipt) -> String {
+    let warning = if receipt.is_unreplicated_revocation() { "&unreplicated=revocation" } else { "" };
+    format!("done={done}&lacks={}{warning}", lacking(view, receipt))
+}
+
 /// This node and the peers that it gossips with.
 fn members(view: &View) -> impl Iterator<Item = NodeId> {
     let own = view.identity.node;

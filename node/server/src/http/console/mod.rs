@@ -211,8 +211,8 @@ impl Console {
     /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of
     /// [`frame`].
     pub(super) fn done(&self, path: &str, done: &str, receipt: &Receipt) -> Response {
-        let lacks = held::lacking(&self.view(), receipt);
-        go(&format!("{}?done={done}&lacks={lacks}", self.app.site().at(path)))
+        let query = held::confirmation_query(&self.view(), done, receipt);
+        go(&format!("{}?{query}", self.app.site().at(path)))
     }
 }
 

@@ -17,7 +17,7 @@ use super::tested::Verification;
 use super::{Console, Frame, Here, access};
 use crate::http::App;
 use crate::http::apps::private_ca;
-use crate::http::console::held::lacking;
+use crate::http::console::held::confirmation_query;
 use crate::http::console::line::url_safe;
 use crate::http::console::people::why;
 use crate::http::console::{address, parameter};
@@ -191,7 +191,7 @@ pub(super) fn none(console: &Console) -> Response {
 
 /// The query string that makes a page show which nodes hold a change.
 pub(super) fn saved(view: &View, receipt: &Receipt) -> String {
-    format!("done=saved&lacks={}", lacking(view, receipt))
+    confirmation_query(view, "saved", receipt)
 }
 
 /// The ways to configure an OAuth client.

@@ -1,0 +1,50 @@
+//! Detects whether a question's changes are a revocation, for its receipt.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use symbolon_core::ask::{self, AnyAnswer, AnyQuestion, Context, Details, Outcome};
+use symbolon_core::state::View;
+
+/// Reports on the latest decision of the question that it wraps.
+#[derive(Clone, Default)]
+pub(super) struct RevocationProbe(Arc<AtomicBool>);
+
+impl RevocationProbe {
+    pub(super) fn wrap(&self, question: Box<dyn AnyQuestion>) -> Box<dyn AnyQuestion> {
+        Box::new(Probed { question, probe: self.clone() })
+    }
+
+    pub(super) fn is_revocation(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+struct Probed {
+    question: Box<dyn AnyQuestion>,
+    probe: RevocationProbe,
+}
+
+// A method with a default must be forwarded too.
+#[deny(clippy::missing_trait_methods)]
+impl AnyQuestion for Probed {
+    fn name(&self) -> &'static str {
+        self.question.name()
+    }
+
+    fn subject(&self) -> String {
+        self.question.subject()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        self.question.details(before)
+    }
+
+    fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {
+        let outcome = self.question.decide_any(on);
+        if let Outcome::Done { changes, .. } = &outcome {
+            self.probe.0.store(ask::is_revocation(changes, on.state), Ordering::Relaxed);
+        }
+        outcome
+    }
+}
