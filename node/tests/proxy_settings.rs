@@ -81,6 +81,35 @@ fn every_format_has_all_nodes_sites_and_public_paths() {
     }
 }
 
+/// The directives with which each proxy avoids a node that returns 503.
+fn failover_directives(proxy: &str) -> &'static [&'static str] {
+    match proxy {
+        "apache" => &["hcuri=/readyz"],
+        "caddy" => &["health_uri /readyz"],
+        "envoy" => &["http_health_check: {path: /readyz}"],
+        "haproxy" => &["option httpchk GET /readyz", " check "],
+        // nginx has no health checks. It must retry every method, and must never exclude all nodes.
+        "nginx" => &["http_503 non_idempotent;", "max_fails=0;"],
+        "traefik" => &["healthCheck:", "path: /readyz"],
+        other => panic!("{other} has no known way to avoid an unready node"),
+    }
+}
+
+#[test]
+fn every_printed_configuration_avoids_a_node_that_returns_503() {
+    let manual = include_str!("../../docs/install/reverse-proxies.md");
+    let examples = manual.split("\n## ").skip(1).filter(|section| section.contains("10.0.0.2:8443"));
+    let proxy_of = |section: &str| section.split_whitespace().next().unwrap_or_default().to_lowercase();
+    let examples: Vec<_> = examples.map(|section| (proxy_of(section), section.to_owned())).collect();
+    assert!(examples.len() >= 5, "the manual's examples with several nodes were not found");
+    let recipes = FORMATS.map(|format| (format.to_owned(), Case::wiki().text(format)));
+    for (proxy, text) in examples.into_iter().chain(recipes) {
+        for directive in failover_directives(&proxy) {
+            assert!(text.contains(directive), "{proxy} lacks {directive}:\n{text}");
+        }
+    }
+}
+
 #[test]
 fn nodes_are_verified_as_their_scheme_and_ca_require() {
     for format in FORMATS {

@@ -12,6 +12,8 @@ const SERVER: &str = include_str!("../../../../recipes/proxies/nginx.conf");
 const NODES: &str = "\
 upstream <<name>> {
     <<servers>>
+    # A node that returns 503 is skipped for a while. These entries keep nginx from skipping all nodes.
+    <<backups>>
     keepalive 16;
 }";
 
@@ -41,7 +43,8 @@ pub(super) fn files(app: &Deployment) -> Result<Vec<FilledSetting>, String> {
     let upstream_tls = if app.upstream.is_tls { tls(&app.upstream, SYSTEM_CA_FILE)? } else { String::new() };
     let public = app.public_pattern().map(|paths| fill(PUBLIC, &[("paths", &paths), ("ambiguous", AMBIGUOUS)]));
     let servers = lines(app.nodes.iter().map(|node| format!("server {} fail_timeout=5s;", socket(node))));
-    let mut text = fill(NODES, &[("name", &app.name), ("servers", &servers)]);
+    let backups = lines(app.nodes.iter().map(|node| format!("server {} backup max_fails=0;", socket(node))));
+    let mut text = fill(NODES, &[("name", &app.name), ("servers", &servers), ("backups", &backups)]);
     for sites in app.listeners() {
         let (port, label) = (sites[0].port, &app.label);
         let (listen, certificate) = match sites[0].is_tls {
