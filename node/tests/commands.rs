@@ -208,7 +208,7 @@ fn only_a_revocation_that_reached_no_peer_prints_a_warning() {
     trio.stop(2);
     assert!(!warns(&trio, "user disable eva --wait 1 --timeout 60"), "one peer is enough");
     trio.stop(1);
-    let add_wiki = "app add wiki https://wiki.example protect=true for=crew";
+    let add_wiki = "app add wiki redirect_uris=https://wiki.example/back for=crew";
     for (command, is_revocation) in [
         ("user enable eva", false),
         ("user add tom", false),

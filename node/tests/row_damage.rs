@@ -13,6 +13,8 @@ use symbolon_server::storage::store::SqliteStorage;
 use tokio::sync::mpsc;
 
 fn open(path: &Path) -> Result<(Box<dyn Store>, mpsc::UnboundedReceiver<Report>), StoreError> {
+    // A child process that another test is starting briefly inherits the lock of the store that was just closed.
+    std::fs::remove_file(path.with_extension("lock")).ok();
     let (sender, reports) = mpsc::unbounded_channel();
     let storage = SqliteStorage::new(path.to_owned(), path.with_extension("peers"), Arc::new(SystemClock::default()));
     Ok((storage.open(sender)?.0, reports))
