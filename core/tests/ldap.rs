@@ -3,8 +3,10 @@
 use symbolon_core::apps::ldap::{
     AppNames, BindFault, Dn, Filter, LdapIndex, Place, ResultCode, Scope, Search, SearchRequest, Step, Tree,
 };
-use symbolon_core::config::MAX_LDAP_DN_BYTES;
-use symbolon_core::state::{AppRule, Client, ClientSecret, FormerSecret, Group, Membership, Profile, Sub};
+use symbolon_core::config::{MAX_LDAP_DN_BYTES, Upstream};
+use symbolon_core::state::{
+    AppRule, Client, ClientSecret, Credential, FormerSecret, Group, Membership, Profile, Sub, UpstreamIdentity,
+};
 use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::ldap::{Directory, SERVICE, bind};
@@ -157,4 +159,42 @@ fn dns_are_escaped_and_invalid_ones_are_rejected() {
     for invalid in ["eva", "=a", "o=a,", r"o=a\", r"o=\4", r"o=\ff", "o=a+ou=b", "o=#04", "o=a\0", &(longest + "x")] {
         assert_eq!(Dn::parse(invalid), None, "{invalid}");
     }
+}
+
+#[test]
+fn user_whose_directory_account_has_ended_is_not_listed() {
+    let mut directory = Directory::new();
+    let upstream = Upstream { name: "directory".into(), issuer: "directory".into(), ..Upstream::default() };
+    std::sync::Arc::make_mut(&mut directory.world.view.config).directory = Some(upstream);
+    for user in ["eva", "jan"] {
+        directory.world.put(user, &Credential::in_directory(user, Sub::of_file("ldap", user), NOW));
+    }
+    let found = |directory: &Directory| {
+        let filters =
+            [equal("uid", "eva"), equal("member", "uid=eva,ou=people,dc=mail,dc=symbolon"), equal("uid", "jan")];
+        filters.map(|filter| find(directory, filter).expect("a valid search").len())
+    };
+    let id = UpstreamIdentity::revocation_id(&UpstreamIdentity::id("directory", "eva"));
+    let record = UpstreamIdentity {
+        user: "eva".into(),
+        sub: Sub::of_file("ldap", "eva"),
+        issuer: "directory".into(),
+        name: String::new(),
+        added: NOW,
+        is_removed: false,
+        changes: 0,
+        groups: None,
+        is_email_verified: None,
+    };
+    directory.world.put(&id, &record);
+    assert_eq!(found(&directory), [0, 0, 1]);
+    directory.world.remove::<UpstreamIdentity>(&id);
+    assert_eq!(found(&directory), [1, 1, 1]);
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn mutant_that_lists_ended_accounts_is_noticed() {
+    let mutant = symbolon_core::mutants::Mutant::LdapListsEndedAccounts;
+    crate::common::noticed::notices(mutant, user_whose_directory_account_has_ended_is_not_listed);
 }

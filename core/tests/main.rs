@@ -120,6 +120,7 @@ mod replica_reach;
 mod replica_recovery;
 mod replica_restored;
 mod replica_wire;
+mod revocation;
 mod saml;
 mod settings;
 

@@ -115,11 +115,11 @@ fn a_person_takes_back_what_an_app_may() {
     let world = &flow.world;
     let on = Context { state: &world.view, known: &known, now: world.reading(), crypto: &world.crypto };
     let Outcome::Done { changes, .. } = take_back("eva", "phone").decide(&on) else { panic!("it is an app") };
-    assert!(matches!(changes[..], [Change::Remove(_), Change::CutOff(_)]), "{changes:?}");
+    assert!(matches!(changes[..], [Change::Remove(_), Change::CutOff(_), Change::Put(..)]), "{changes:?}");
 
     let Outcome::Done { changes, .. } = flow.world.decide(&take_back("eva", "web")) else { panic!("she allowed it") };
     let access = Subject::Access { user: "eva", client: "web" }.entry();
-    let [Change::Remove(cell), Change::CutOff(entry)] = &changes[..] else { panic!("{changes:?}") };
+    let [Change::Remove(cell), Change::CutOff(entry), Change::Put(..)] = &changes[..] else { panic!("{changes:?}") };
     assert_eq!((&*cell.id, *entry), (Consent::id("eva", "web").as_str(), access));
     // Ending all sessions also removes the consent, since a cutoff is forgotten after 30 days.
     let Outcome::Done { changes, .. } = flow.world.decide(&EndSessions { user: "eva".into() }) else {

@@ -60,7 +60,7 @@ fn values() -> Vec<(Collection, Value)> {
         value(&Credential { password: "hash".into(), changed: Wall(9), sub: None, by_link: None }),
         value(&Membership::default()),
         value(&Group { description: Some("All".into()), ..Group::default() }),
-        value(&Origin {}),
+        value(&Origin { policy_defaults: None }),
     ]
 }
 

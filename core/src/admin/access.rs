@@ -4,9 +4,9 @@ use serde_json::{Value as Json, json};
 
 use super::rename::stored_group;
 use super::{must_repeat_denials, patched};
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop};
 use crate::login::{Newcomer, newcomer};
-use crate::state::{AppDenial, AppRule, Client, DenialReason, Enrolment, Member, PasskeyLockout, Subject, View};
+use crate::state::{AppDenial, AppRule, Client, DenialReason, Enrolment, Member, PasskeyLockout, View};
 
 /// Fields of an access rule, which requests send among those of the app.
 const FIELDS: [&str; 2] = ["for", "second_factor"];
@@ -148,7 +148,7 @@ impl Decision for SetDenial {
     fn judge(&self, on: &Context<'_>) -> Decided {
         let SetDenial { user, client, denied, by } = self;
         let sub = on.state.user(user).ok_or_else(|| Refusal::not_found("user", user.as_str()))?.sub;
-        let app = on.state.get::<Client>(client).ok_or_else(|| Refusal::not_found("client", client.as_str()))?;
+        on.state.get::<Client>(client).ok_or_else(|| Refusal::not_found("client", client.as_str()))?;
         let id = AppDenial::id(sub, client);
         let is_denied = on.state.value(AppDenial::COLLECTION, &id).is_some();
         let changes = match (is_denied, denied) {
@@ -160,10 +160,8 @@ impl Decision for SetDenial {
                 check_obeyed(on.state)?;
                 let denial = AppDenial { user: user.clone(), by: by.clone() };
                 // Tokens that the app has for this person stay void after the denial is lifted.
-                let mut changes = vec![Change::put(id, &denial)?, Change::cut_off(Subject::Access { user, client })];
-                if app.accepts_app_passwords() {
-                    changes.extend(Change::end_app_passwords(user, Some(client), on.state));
-                }
+                let mut changes = vec![Change::put(id, &denial)?];
+                changes.extend(Change::revoke(Revocation::Access { user, client }, on.state));
                 changes
             }
         };

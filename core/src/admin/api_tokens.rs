@@ -10,10 +10,12 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal, Stop};
+use crate::ask::{Actor, Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop};
+use crate::config::MAX_USER_INVITATION_TTL;
+use crate::mutants::{self, Mutant};
 use crate::state::{
-    Activity, ApiToken, Capability, CellId, DataKey, MAX_TOKEN_OWNERS, Subject, TokenAccess, TokenDenial, TokenGrant,
-    TokenOwner, TokenRole, TokenStatus, View, status,
+    Activity, ApiToken, Capability, CellId, DataKey, MAX_TOKEN_OWNERS, Rejection, StoredToken, Subject, TokenAccess,
+    TokenDenial, TokenGrant, TokenOwner, TokenRole, TokenStatus, View, status,
 };
 use crate::time::Wall;
 
@@ -23,6 +25,8 @@ pub const API_TOKEN_PREFIX: &str = "symbolon_api_";
 pub const MAX_ACTIVE_TOKENS: usize = 200;
 /// The number of expired and revoked tokens that stay listed. Creating a token removes the oldest beyond that.
 pub const MAX_INACTIVE_TOKENS: usize = 100;
+/// The number of recently expired tokens that are kept in addition, because links that they created may still be valid.
+pub const MAX_RECENTLY_EXPIRED_TOKENS: usize = 1000;
 /// The lifetime of a token unless its creator chooses another.
 pub const DEFAULT_TOKEN_LIFETIME: Duration = Duration::from_secs(90 * DAY_S);
 
@@ -197,8 +201,19 @@ impl CreateApiToken {
 
 /// Removes the oldest inactive tokens. Their revocations stay longer, because a concurrent transfer restores a record.
 fn prune(state: &View, now: Wall) -> Vec<Change> {
-    let all = state.all::<ApiToken>("").filter(|(id, _)| state.token_status(id, now) != Some(TokenStatus::Active));
-    let mut inactive: Vec<(Wall, &str)> = all.map(|(id, token)| (token.created, &**id)).collect();
+    let (mut inactive, mut recent) = (Vec::new(), Vec::new());
+    for (id, token) in state.all::<ApiToken>("") {
+        // No link lasts longer than a reusable invitation.
+        let may_have_links =
+            now < token.expires.after(MAX_USER_INVITATION_TTL) && !mutants::on(Mutant::PrunedTokenEndsLinks);
+        match state.token_status(id, now) {
+            Some(TokenStatus::Active) => {}
+            Some(TokenStatus::Expired) if may_have_links => recent.push((token.expires, &**id)),
+            _ => inactive.push((token.created, &**id)),
+        }
+    }
+    recent.sort_unstable();
+    inactive.extend(recent.into_iter().rev().skip(MAX_RECENTLY_EXPIRED_TOKENS));
     inactive.sort_unstable();
     let tokens = inactive.into_iter().rev().skip(MAX_INACTIVE_TOKENS).map(|(_, id)| Change::remove::<ApiToken>(id));
     let is_obsolete = |(id, revoked): &(&str, Wall)| {
@@ -246,7 +261,8 @@ impl Decision for CreateApiToken {
             created: now,
             expires: now.after(self.lifetime),
             owner,
-            former_owners: creator.into_iter().collect(),
+            former_owners: creator.iter().cloned().collect(),
+            creator: creator.filter(|_| !mutants::on(Mutant::ApiTokenOutlivesCreator)),
             resets: state.token_resets(),
             cutoffs: state.cutoffs(&[Subject::Everybody]).to_text(),
         };
@@ -272,8 +288,7 @@ impl Decision for RevokeApiToken {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         find(on.state, &self.id)?;
-        let is_revoked = on.state.is_denied(status::API_TOKENS, &self.id);
-        Ok(((), Vec::from_iter((!is_revoked).then(|| Change::deny(status::API_TOKENS, &self.id)))))
+        Ok(((), Change::revoke(Revocation::ApiToken(&self.id), on.state)))
     }
 }
 
@@ -298,13 +313,15 @@ impl Decision for TransferApiToken {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         let (state, id) = (on.state, self.id.as_str());
-        manager(state, &self.by)?;
+        let by = manager(state, &self.by)?;
         let mut token = find(state, id)?;
         if state.token_status(id, on.now.wall) != Some(TokenStatus::Active) {
             return Err(Refusal::invalid("id", "an expired or revoked API token cannot be transferred").into());
         }
         let owner = eligible_owner(state, &self.owner, token.role)?;
-        if state.token_versions(id).all(|version| version.owner == owner) {
+        // The creator stays a former owner, so a concurrent disabling still ends the token.
+        let released = token.creator.take_if(|creator| by != Some(&creator.user));
+        if released.is_none() && state.token_versions(id).all(|version| version.owner == owner) {
             return Ok(((), Vec::new()));
         }
         let former = std::mem::replace(&mut token.owner, owner);
@@ -341,11 +358,11 @@ impl Decision for AuthenticateApiToken {
 
 /// The rights of a token, if it is active.
 pub(super) fn active_access(state: &View, id: &str, now: Wall) -> Result<TokenAccess, ApiTokenFault> {
-    match state.token_status(id, now) {
-        Some(TokenStatus::Active) => state.token_access(id).ok_or(ApiTokenFault::Unknown),
-        Some(TokenStatus::Expired) => Err(ApiTokenFault::Expired),
-        Some(TokenStatus::Revoked) => Err(ApiTokenFault::Revoked),
-        None => Err(ApiTokenFault::Unknown),
+    match state.check(&StoredToken::find(state, id).ok_or(ApiTokenFault::Unknown)?, now) {
+        Ok(()) => state.token_access(id).ok_or(ApiTokenFault::Unknown),
+        Err(Rejection::Unavailable) => Err(ApiTokenFault::NotReady),
+        Err(Rejection::Expired) => Err(ApiTokenFault::Expired),
+        Err(_) => Err(ApiTokenFault::Revoked),
     }
 }
 

@@ -12,7 +12,7 @@ use super::key_set::with_key_set;
 use super::rename::{check_supported, stored_group};
 use super::{access, patched};
 use crate::apps;
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation};
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -21,7 +21,7 @@ use crate::oauth::pairwise;
 use crate::state::text::{MAX_NAME_BYTES, check_address, check_logout_uri, check_redirect_uri, check_token};
 use crate::state::{
     AppProtocol, Client, ClientAuthMethod, ClientSecret, ExchangeRule, FormerSecret, ImportedSecret, Member,
-    SharedSecrets, Sub, Subject, View, check_wildcard_uri, status,
+    SharedSecrets, Sub, View, check_wildcard_uri, status,
 };
 use crate::uri::with_small_host;
 
@@ -246,8 +246,7 @@ fn vacated(on: &Context<'_>, id: &str) -> Result<Vec<Change>, Refusal> {
         };
     }
     let rule = on.state.get::<ExchangeRule>(id).map(|_| Change::remove::<ExchangeRule>(id));
-    let ended = [Change::reinstate(status::CLIENTS, id), Change::cut_off(Subject::Client(id))];
-    Ok(ended.into_iter().chain(rule).collect())
+    Ok(Change::revoke(Revocation::App(id), on.state).into_iter().chain(rule).collect())
 }
 
 /// The hash of a secret that an administrator gives.

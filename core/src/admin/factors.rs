@@ -1,6 +1,6 @@
 //! Resetting a user's factors: for somebody who lost their phone and their recovery codes.
 
-use crate::ask::{Change, Context, Decided, Decision, Refusal};
+use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
 
 /// Removes a user's authenticator app, passkeys and recovery codes, and ends all their sessions and tokens. Their
 /// password is enough then, unless a policy requires a second factor. Factors that another node writes concurrently are invalid too.
@@ -26,7 +26,7 @@ impl Decision for ResetFactors {
         if let Some(resets) = on.state.after_reset(&self.name, user.sub) {
             changes.push(Change::put(self.name.as_str(), &resets)?);
         }
-        changes.extend(Change::end_all_of(&self.name, on.state));
+        changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
         Ok(((), changes))
     }
 }

@@ -3,10 +3,10 @@
 use serde_json::Value as Json;
 
 use super::patched;
-use crate::ask::{Change, Context, Decided, Decision, Refusal};
+use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
-use crate::state::{Group, Membership, Namespace, ObjectKind, Subject};
+use crate::state::{Group, Membership, Namespace, ObjectKind};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -88,7 +88,7 @@ impl Decision for DeleteGroup {
                 let mut changes = vec![Change::remove::<Group>(&self.name)];
                 changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
                 changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
-                changes.push(Change::cut_off(Subject::Group(&self.name)));
+                changes.extend(Change::revoke(Revocation::Group(&self.name), on.state));
                 return Ok(((), changes));
             }
         };

@@ -9,12 +9,14 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::{AddUser, Password};
-use crate::ask::{Actor, Attested, Change, Context, Decided, Decision, Details, Inquiry, Refusal, Stop, Work};
+use crate::ask::{
+    Actor, Attested, Change, Context, Decided, Decision, Details, Inquiry, Refusal, Revocation, Stop, Work,
+};
 use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION};
 use crate::fault::Invalid;
 use crate::state::{
     Activity, Capability, CellId, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse, Member,
-    Membership, Profile, Subject, UserInvitation, View, name, status,
+    Membership, Profile, Rejection, Subject, UserInvitation, View, name, status,
 };
 use crate::time::Wall;
 
@@ -216,8 +218,7 @@ impl Decision for RevokeInvitation {
             let missing = on.state.newer(DataKey::Invitation(self.id.clone()));
             return Err(Stop::Missing(missing, Refusal::not_found("invitation", self.id.as_str())));
         }
-        let is_revoked = on.state.is_denied(status::INVITATIONS, &self.id);
-        Ok(((), Vec::from_iter((!is_revoked).then(|| Change::deny(status::INVITATIONS, &self.id)))))
+        Ok(((), Change::revoke(Revocation::UserInvitation(&self.id), on.state)))
     }
 }
 
@@ -232,9 +233,10 @@ fn open<'a>(on: &Context<'a>, secret: &str) -> Result<(String, &'a UserInvitatio
         let missing = state.newer(DataKey::Invitation(UserInvitation::id_of(secret)));
         return Err(Stop::Missing(missing, InvitationFault::Unknown));
     };
-    match state.invitation_status(&id, invitation, on.now.wall) {
-        InvitationStatus::Open => Ok((id, invitation)),
-        closed => Err(InvitationFault::Closed(closed).into()),
+    match (state.check(&(&*id, invitation), on.now.wall), state.invitation_status(&id, invitation, on.now.wall)) {
+        (Err(Rejection::Unavailable), _) => Err(InvitationFault::NotReady.into()),
+        (Ok(()), InvitationStatus::Open) => Ok((id, invitation)),
+        (_, closed) => Err(InvitationFault::Closed(closed).into()),
     }
 }
 

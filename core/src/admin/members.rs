@@ -5,14 +5,12 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
-use super::node_invitations::revoked_value;
 use super::{PeerInfo, PinPeer};
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
 use crate::config::{Config, INVITATION_TTL, MAX_INVITATIONS, MAX_MEMBERS, MAX_OUT, MAX_STATEMENTS_AT_ONCE, host_of};
 use crate::crdt::NodeId;
 use crate::crypto::{Crypto, PublicPoint, Signature, SigningKey, hkdf32};
-use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, EntryKind, EntryValue, Roster, Statement, StatementKind, View};
+use crate::state::{Activity, DataKey, EntryId, EntryKind, Rejection, Roster, Statement, StatementKind, View};
 use crate::time::Wall;
 
 const SEED_BYTES: usize = 16;
@@ -195,11 +193,11 @@ impl Join {
 
     /// Whether an invitation is valid: a member made it within the last hour, and after the cluster key last expelled a
     /// node, since that node may have made invitations in advance. Accepting an unconfirmed database ends invitations too.
-    pub(super) fn is_open(made: &EntryValue, name: [u8; 16], (state, now): (&View, Wall), crypto: &Crypto) -> bool {
+    pub(super) fn is_open(made: &[u8], name: [u8; 16], (state, now): (&View, Wall), crypto: &Crypto) -> bool {
         let roster: &Roster = &state.roster;
         let Some(key) = roster.key() else { return false };
         let accepted = state.last_acceptance().unwrap_or_default();
-        Statement::from_bytes(made.bytes()).is_some_and(|said| {
+        Statement::from_bytes(made).is_some_and(|said| {
             let is_invitation =
                 said.word == StatementKind::Invites && said.subject == name && said.is_signed(crypto, key);
             let is_by_member = said.author(key).is_some_and(|author| roster.is_member(author));
@@ -229,17 +227,21 @@ impl Decision for Join {
         if roster.key().is_none() {
             return Err(no_key().into());
         }
-        let Some(made) = state.entries.get(&entry) else {
+        if !state.may(Activity::Validate) {
+            return Err(Refusal::Unavailable.into());
+        }
+        let Some(stored) = state.node_invitation(name) else {
             // The invitation may have been made on another node a moment ago.
             let unknown =
                 Refusal::invalid("invitation", "the invitation is unknown or has expired: request a new one");
             return Err(Stop::Missing(state.newer(DataKey::Entry(entry)), unknown));
         };
-        let revoked = revoked_value(made);
-        if revoked.is_some() && !mutants::on(Mutant::RevokedNodeInvitationAccepted) {
-            return refuse("an administrator has revoked the invitation: request a new one");
+        match state.check(&stored, on.now.wall) {
+            Ok(()) => {}
+            Err(Rejection::Unavailable) => return Err(Refusal::Unavailable.into()),
+            Err(_) => return refuse("an administrator has revoked the invitation: request a new one"),
         }
-        if !Join::is_open(revoked.as_ref().unwrap_or(made), name, (state, on.now.wall), on.crypto) {
+        if !Join::is_open(stored.statement, name, (state, on.now.wall), on.crypto) {
             return refuse(
                 "the invitation has expired, or a node was expelled after it was created: request a new one",
             );

@@ -29,7 +29,8 @@ mod users;
 pub use access::{SetDenial, Verdict, Why};
 pub use api_tokens::{
     API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, CreateApiToken, CreatedApiToken, DEFAULT_TOKEN_LIFETIME,
-    MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, RevokeApiToken, TransferApiToken, api_token_id,
+    MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, MAX_RECENTLY_EXPIRED_TOKENS, RevokeApiToken, TransferApiToken,
+    api_token_id,
 };
 pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 pub use factors::ResetFactors;

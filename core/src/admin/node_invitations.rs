@@ -1,21 +1,16 @@
 //! Listing and revoking the invitations with which nodes join.
-//!
-//! A revocation replaces the invitation's entry with the same bytes behind a marker. Every build keeps the greater of two
-//! values and refuses one that is not a statement, so older members enforce and relay the revocation too.
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 
 use super::Invitation;
 use super::members::{Join, name_of};
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
+use crate::ask::{Actor, Change, Context, Decided, Decision, Refusal, Revocation, Stop};
 use crate::config::INVITATION_TTL;
 use crate::crdt::NodeId;
 use crate::crypto::Crypto;
-use crate::state::{DataKey, EntryId, EntryKind, EntryValue, InvitationStatus, Statement, View};
+use crate::mutants::{self, Mutant};
+use crate::state::{DataKey, EntryId, EntryKind, InvitationStatus, NodeInvitation, NodeInviter, Statement, View};
 use crate::time::Wall;
-
-/// CBOR `false`, which is greater than the first byte of any CBOR map.
-const REVOKED: u8 = 0xf4;
 
 /// A node invitation that has not expired yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,26 +41,34 @@ impl Invitation {
     }
 }
 
-/// The original value of a revoked invitation; `None` if the invitation is not revoked.
-pub(super) fn revoked_value(value: &EntryValue) -> Option<EntryValue> {
-    value.bytes().strip_prefix(&[REVOKED]).map(EntryValue::new)
+/// If the changes create a node invitation for an administrator, adds the record that makes it depend on them.
+pub(super) fn record_inviter(on: &Context<'_>, actor: &Actor, changes: &mut Vec<Change>) -> Result<(), Refusal> {
+    let id = changes.iter().find_map(|change| if let Change::Invite(id) = change { Some(*id) } else { None });
+    let Some((id, user)) = id.zip(actor.user()).filter(|_| !mutants::on(Mutant::NodeInvitationOutlivesCreator))
+    else {
+        return Ok(());
+    };
+    let account = on.state.token_owner(user).ok_or_else(|| Refusal::not_found("user", user))?;
+    let api_token = if let Actor::ApiToken(token) = actor { Some(token.id.clone()) } else { None };
+    let (entry, value) = NodeInviter { account, api_token, resets: on.state.token_resets() }.entry(id);
+    changes.push(Change::Enter { entry, value, expiry: on.now.wall.after(INVITATION_TTL), owner: None });
+    Ok(())
 }
 
 /// The node invitations that have not expired, in the order of their expiry.
 pub fn node_invitations(state: &View, now: Wall, crypto: &Crypto) -> Vec<ListedInvitation> {
-    let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
-    let list = |entry: &EntryId| {
-        let value = state.entries.get(entry)?;
-        let revoked = revoked_value(value);
-        let statement = Statement::from_bytes(revoked.as_ref().unwrap_or(value).bytes())?;
+    let list = |stored: NodeInvitation<'_>| {
+        let (entry, statement) = (stored.entry, Statement::from_bytes(stored.statement)?);
         let mut joined: Vec<NodeId> = state.roster.guests(entry.id).collect();
         joined.sort_unstable();
         joined.dedup();
-        let status = if revoked.is_some() {
+        let status = if stored.is_revoked {
             InvitationStatus::Revoked
         } else if !joined.is_empty() {
             InvitationStatus::UsedUp
-        } else if Join::is_open(value, entry.id, (state, now), crypto) {
+        } else if Join::is_open(stored.statement, entry.id, (state, now), crypto)
+            && state.recorded_validity(&stored, now).is_ok()
+        {
             InvitationStatus::Open
         } else {
             InvitationStatus::Invalidated
@@ -74,7 +77,7 @@ pub fn node_invitations(state: &View, now: Wall, crypto: &Crypto) -> Vec<ListedI
         let id = HEXLOWER.encode(&entry.id);
         (!state.has_expired(expires, now)).then_some(ListedInvitation { id, inviter, expires, status, joined })
     };
-    let mut invitations: Vec<ListedInvitation> = state.entries.range(all).filter_map(|(id, _)| list(id)).collect();
+    let mut invitations: Vec<ListedInvitation> = state.stored_node_invitations().filter_map(list).collect();
     invitations.sort_by_key(|invitation| invitation.expires);
     invitations
 }
@@ -93,11 +96,11 @@ impl Decision for RevokeNodeInvitation {
         let (state, unknown) = (on.state, || Refusal::not_found("invitation", self.id.as_str()));
         let name = HEXLOWER_PERMISSIVE.decode(self.id.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
         let entry = EntryId::new(EntryKind::INVITATION, name.ok_or_else(unknown)?);
-        let Some((value, expiry)) = state.entries.get(&entry).zip(state.entries.expiry(&entry)) else {
+        let Some(stored) = state.node_invitation(entry.id) else {
             // The invitation may have been created on another node a moment ago.
             return Err(Stop::Missing(state.newer(DataKey::Entry(entry)), unknown()));
         };
-        if revoked_value(value).is_some() {
+        if stored.is_revoked {
             return Ok(((), Vec::new()));
         }
         if let Some(node) = state.roster.guest(entry.id) {
@@ -105,7 +108,6 @@ impl Decision for RevokeNodeInvitation {
             let problem = format!("node {name} has already joined with this invitation: to remove it, expel it");
             return Err(Refusal::invalid("invitation", problem).into());
         }
-        let value = EntryValue::new(&[&[REVOKED], value.bytes()].concat());
-        Ok(((), vec![Change::Enter { entry, value, expiry, owner: None }]))
+        Ok(((), Change::revoke(Revocation::NodeInvitation(entry.id), state)))
     }
 }

@@ -30,7 +30,7 @@ impl SetPolicies {
     /// If a key is unknown, or its value is invalid.
     pub fn result(&self, state: &View) -> Result<Policies, Refusal> {
         let base = if self.replaces { Policies::default() } else { state.cluster_policies() };
-        let mut policies = patched("policies", &base, &self.values)?;
+        let mut policies = state.with_defaults(patched("policies", &base, &self.values)?);
         let keys = policies.two_factor_groups.iter().map(|group| state.group_key(group).to_owned());
         policies.two_factor_groups = keys.collect();
         policies.check()?;
@@ -70,12 +70,15 @@ impl Decision for SetPolicies {
         if policies == former && stored.len() <= 1 {
             return Ok(((), Vec::new()));
         }
-        if policies == Policies::default() {
+        if policies == state.default_policies() {
             return Ok(((), vec![Change::remove::<ClusterPolicies>(id)]));
         }
         // Relaxing the policies in use always works, because it is the way out of a lock-out.
         if stored.is_empty() || policies.tightens(&former) {
-            check_enforced(state)?;
+            check_enforced(state, Capability::POLICIES)?;
+        }
+        if policies.suspend_app_passwords > former.suspend_app_passwords {
+            check_enforced(state, Capability::APP_PASSWORD_SUSPENSION)?;
         }
         let since = |audience: String| {
             let earliest = stored.iter().filter_map(|stored| stored.since.get(&audience)).min().copied();
@@ -88,8 +91,8 @@ impl Decision for SetPolicies {
 }
 
 /// Refuses a policy while a member runs a build that would ignore it.
-fn check_enforced(state: &View) -> Result<(), Refusal> {
-    let older = state.members_without(Capability::POLICIES);
+fn check_enforced(state: &View, capability: Capability) -> Result<(), Refusal> {
+    let older = state.members_without(capability);
     if older.is_empty() {
         return Ok(());
     }

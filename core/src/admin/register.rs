@@ -14,10 +14,9 @@ use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop, UrlSource, W
 use crate::config::Registration;
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
 use crate::oauth::near_miss::{NearMiss, explained};
-use crate::oauth::{
-    BY_SECRET, FOREIGN_ALGORITHMS, Flaw, McpClient, OAuthError, Proof, VerifiedToken, pairwise, verify,
-};
+use crate::oauth::{BY_SECRET, FOREIGN_ALGORITHMS, McpClient, OAuthError, Proof, pairwise, validate_access_token};
 use crate::state::text::check_address;
 use crate::state::{Client, ClientAuthMethod, ClientSecret, DataKey, SharedSecrets, Sub, status};
 
@@ -121,15 +120,16 @@ impl Register {
             Registration::Token => {}
         }
         let token = self.token.as_ref().ok_or_else(refused)?;
-        match verify(on.state, token, on.now.wall, &self.proof) {
-            Ok(VerifiedToken { claims, .. }) => {
-                let scopes = claims.scope.unwrap_or_default();
-                let may = claims.cnf.is_none() && scopes.split(' ').any(|scope| scope == REGISTRATION_SCOPE);
-                if may { Ok(()) } else { Err(refused().into()) }
+        let claims = match validate_access_token(on, token, &self.proof) {
+            Ok(accepted) => accepted.claims,
+            Err(_) if mutants::on(Mutant::RegistrationIgnoresUser) => {
+                crate::oauth::verify(on.state, token, on.now.wall, &self.proof).map_err(|_| refused())?.claims
             }
-            Err(Flaw::UnknownKey(kid)) => Err(Stop::Missing(on.state.newer(DataKey::TokenKey(kid)), refused())),
-            Err(_) => Err(refused().into()),
-        }
+            Err(fault) => return Err(fault.stop(refused(), OAuthError::not_ready())),
+        };
+        let scopes = claims.scope.unwrap_or_default();
+        let may = claims.cnf.is_none() && scopes.split(' ').any(|scope| scope == REGISTRATION_SCOPE);
+        if may { Ok(()) } else { Err(refused().into()) }
     }
 }
 

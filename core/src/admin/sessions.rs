@@ -1,9 +1,9 @@
 //! Ending sessions: one by its id, one of a user's list, or all that a user has.
 
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Stop};
+use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation, Stop};
 use crate::login::sign_out::{sign_out, sign_out_expiry};
 use crate::state::text::check_name;
-use crate::state::{DataKey, EntryId, Profile, Subject};
+use crate::state::{DataKey, EntryId, Profile};
 use crate::time::Wall;
 
 /// Ends one session.
@@ -86,7 +86,7 @@ impl Decision for EndSessions {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         check_name("user", &self.user)?;
-        Ok(((), Change::end_all_of(&self.user, on.state)))
+        Ok(((), Change::revoke(Revocation::User(&self.user), on.state)))
     }
 }
 
@@ -99,8 +99,8 @@ impl Decision for EndEverything {
     fn judge(&self, on: &Context<'_>) -> Decided<Vec<String>> {
         let names = on.state.all::<Profile>("").map(|(name, _)| name);
         let administrators = names.filter(|name| on.state.is_admin(name)).map(|name| name.to_string()).collect();
-        let mut changes = vec![Change::ReplaceWrappingKeys, Change::cut_off(Subject::Everybody)];
-        changes.extend(Change::end_all_api_tokens(on.state));
+        let mut changes = vec![Change::ReplaceWrappingKeys];
+        changes.extend(Change::revoke(Revocation::Everything, on.state));
         Ok((administrators, changes))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::json;
 
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation};
 use crate::mutants::{self, Mutant};
 use crate::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SiteLogo, StoredSection, View};
 
@@ -231,7 +231,7 @@ impl Decision for RemoveSettings {
             let stored = state.stored_sections(section);
             let issuers = stored.iter().filter_map(|value| value.account_issuer(section)).collect();
             let users = state.users_with_account(&issuers);
-            changes.extend(users.into_iter().flat_map(|user| Change::end_all_of(user, state)));
+            changes.extend(users.into_iter().flat_map(|user| Change::revoke(Revocation::User(user), state)));
         }
         Ok(((), changes))
     }

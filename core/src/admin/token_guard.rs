@@ -1,7 +1,8 @@
 //! Limits the changes that an API token can make. The check looks at a request's changes instead of its parameters, so
 //! it covers every route that reaches an administrator's account, and runs on the state on which they are written.
 
-use super::api_tokens::active_access;
+use super::api_tokens::{ApiTokenFault, active_access};
+use super::node_invitations::record_inviter;
 use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, Work};
 use crate::state::{
     AppPassword, Authenticator, CellId, Collection, Credential, FactorResets, FormerSubjects, Group, Member,
@@ -21,6 +22,7 @@ const CREDENTIALS: [Collection; 7] = [
 ];
 
 /// An administrative request. If its actor is an API token, the token must be allowed to make all of its changes.
+/// A node invitation that the request creates depends on the actor.
 #[derive(Debug)]
 pub struct OnBehalfOf<Q>(pub Actor, pub Q);
 
@@ -42,7 +44,12 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, Refusal>>> Question for O
     }
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let outcome = self.1.decide(on);
+        let mut outcome = self.1.decide(on);
+        if let Outcome::Done { changes, .. } = &mut outcome
+            && let Err(refusal) = record_inviter(on, &self.0, changes)
+        {
+            return Outcome::answer(Err(refusal));
+        }
         let Actor::ApiToken(token) = &self.0 else { return outcome };
         let needed = match &outcome {
             Outcome::Done { changes, .. } | Outcome::Work(Work::Settle(changes)) => {
@@ -56,15 +63,18 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, Refusal>>> Question for O
         };
         match check(on, &token.id, needed) {
             Ok(()) => outcome,
-            Err(denial) => Outcome::answer(Err(Refusal::Forbidden(denial))),
+            Err(refusal) => Outcome::answer(Err(refusal)),
         }
     }
 }
 
 /// The token may have lost its rights while the request was waiting, so they are determined again.
-fn check(on: &Context<'_>, id: &str, needed: Vec<Permission>) -> Result<(), TokenDenial> {
-    let access = active_access(on.state, id, on.now.wall).map_err(|_| TokenDenial::Inactive)?;
-    needed.into_iter().try_for_each(|permission| access.check(permission))
+fn check(on: &Context<'_>, id: &str, needed: Vec<Permission>) -> Result<(), Refusal> {
+    let access = active_access(on.state, id, on.now.wall).map_err(|fault| match fault {
+        ApiTokenFault::NotReady => Refusal::Unavailable,
+        _ => Refusal::Forbidden(TokenDenial::Inactive),
+    })?;
+    needed.into_iter().try_for_each(|permission| access.check(permission)).map_err(Refusal::Forbidden)
 }
 
 pub(super) fn permission_for(state: &View, change: &Change) -> Permission {

@@ -6,7 +6,7 @@ use serde_json::{Value as Json, json};
 use zeroize::Zeroizing;
 
 use super::{SetMembership, must_repeat_denials, patched};
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop, Work};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop, Work};
 use crate::config::StaticUser;
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
@@ -14,7 +14,7 @@ use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
     AppPassword, CellId, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group, ImportedPassword,
-    Member, Membership, Namespace, Origin, Profile, Sub, Subject, UpstreamIdentity, View, name, status,
+    Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, name, status,
 };
 use crate::time::Wall;
 
@@ -129,7 +129,7 @@ impl Decision for EditUser {
         }
         let mut changes: Vec<Change> = Change::edit_profile(on.state, &self.name, &profile)?.into_iter().collect();
         if withdraws_address(user.profile, &profile) {
-            changes.push(Change::cut_off(Subject::Mailbox(&self.name)));
+            changes.extend(Change::revoke(Revocation::Mailbox(&self.name), on.state));
         }
         if let Some(password) =
             hashed(unless_current(self.password.as_ref(), &self.name, on)?, &self.name, &profile, on)?
@@ -137,7 +137,7 @@ impl Decision for EditUser {
             let credential = Credential::replacement(password, on.now.wall, user.sub);
             changes.push(Change::put(self.name.as_str(), &credential)?);
             changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
-            changes.extend(Change::end_all_of(&self.name, on.state));
+            changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
         }
         Ok(((), changes))
     }
@@ -205,9 +205,9 @@ impl Decision for SetDisabled {
             (true, true) if !must_repeat_denials(on.state, status::USERS, &self.name) => Vec::new(),
             // The denial is written even if the user is disabled here already: another node may have enabled them a moment ago.
             (_, true) => {
-                let mut changes = Change::end_all_of(&self.name, on.state);
+                let mut changes = Change::revoke(Revocation::User(&self.name), on.state);
                 changes.push(Change::deny(status::USERS, &self.name));
-                changes.extend(Change::end_api_tokens_of(&self.name, on.state, on.now.wall));
+                changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));
                 changes
             }
             (true, false) if on.state.former_subjects(&self.name, user.sub).is_some() => {
@@ -255,8 +255,8 @@ impl Decision for DeleteUser {
             Change::remove::<Enrolments>(&self.name),
         ]);
         changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
-        changes.extend(Change::end_all_of(&self.name, on.state));
-        changes.extend(Change::end_api_tokens_of(&self.name, on.state, on.now.wall));
+        changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
+        changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));
         let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
         if has_former_subjects && !mutants::on(Mutant::FormerSubjectInherited) {
             changes.push(Change::remove::<FormerSubjects>(&self.name));
@@ -281,11 +281,12 @@ pub fn take_up(state: &View, now: Wall) -> Vec<Change> {
 pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a StaticUser>, now: Wall) -> Vec<Change> {
     let mut changes = Vec::new();
     let mut groups = BTreeSet::new();
+    let origin = Origin { policy_defaults: state.defaults_for_first_users() };
     let is_new = |name: &str| state.get::<Origin>(name).is_none();
     for user in users.filter(|user| is_new(&user.name)) {
         let mut put = || -> Result<Vec<Change>, Refusal> {
             check_name("user", &user.name)?;
-            let mut changes = vec![Change::put(user.name.as_str(), &Origin {})?];
+            let mut changes = vec![Change::put(user.name.as_str(), &origin)?];
             if state.namesake(&user.name).is_some() {
                 return Ok(changes);
             }

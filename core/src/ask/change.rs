@@ -7,8 +7,8 @@ use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
 use crate::state::{
-    AppPassword, Capability, CellId, Collection, Consent, EntryId, EntryKind, EntryValue, GrantId, Member,
-    ObjectKind, Ownership, PinnedPeer, Profile, Statement, StatementKind, Subject, Value, View, status,
+    CellId, Collection, EntryId, EntryKind, EntryValue, GrantId, Member, ObjectKind, Ownership, PinnedPeer, Profile,
+    Statement, StatementKind, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -43,6 +43,8 @@ pub enum Change {
     },
     /// End all sessions and tokens of a subject, by writing a cutoff under this entry id.
     CutOff(EntryId),
+    /// Like `CutOff`, for a user who sets up their first second factor. The links that the user created stay valid.
+    CutOffForFirstFactor(EntryId),
     /// Add this wrapping key to those of the cluster.
     AddWrappingKey(Secret32),
     /// Put a new wrapping key in place of all others: whatever was sealed before cannot be opened any more.
@@ -70,6 +72,7 @@ impl Change {
             Change::Void { .. }
             | Change::Enter { .. }
             | Change::CutOff(_)
+            | Change::CutOffForFirstFactor(_)
             | Change::AddWrappingKey(_)
             | Change::ReplaceWrappingKeys
             | Change::AcceptDatabase
@@ -146,26 +149,6 @@ impl Change {
     pub(crate) fn spends_factor(&self) -> bool {
         matches!(self, Change::Void { entry, .. } if entry.kind == EntryKind::USED_FACTOR)
     }
-
-    /// Ends all sessions and tokens of this subject, with a cutoff.
-    pub fn cut_off(subject: Subject<'_>) -> Change {
-        Change::CutOff(subject.entry())
-    }
-
-    /// Ends all sessions, tokens and app passwords of a user. Their consents for apps go, too: the consents would outlive
-    /// the cutoff, which is forgotten some day.
-    pub fn end_all_of(user: &str, state: &View) -> Vec<Change> {
-        let consents = state.consents(user).map(|(client, _)| Change::remove::<Consent>(&Consent::id(user, client)));
-        let app_passwords = Change::end_app_passwords(user, None, state);
-        std::iter::once(Change::cut_off(Subject::User(user))).chain(consents).chain(app_passwords).collect()
-    }
-
-    /// Revokes a user's app passwords for one app or for all, including those that this node has not received. `None`
-    /// if this build has no app passwords.
-    pub fn end_app_passwords(user: &str, client: Option<&str>, state: &View) -> Option<Change> {
-        let mark = || Change::Put(AppPassword::mark_cell(user, client), status::denied());
-        state.supports(Capability::APP_PASSWORDS).then(mark)
-    }
 }
 
 /// Prints no values: they may be secrets.
@@ -177,6 +160,7 @@ impl std::fmt::Debug for Change {
             Change::Void { entry, .. } => write!(f, "Void({entry:?})"),
             Change::Enter { entry, .. } => write!(f, "Enter({entry:?})"),
             Change::CutOff(entry) => write!(f, "CutOff({entry:?})"),
+            Change::CutOffForFirstFactor(entry) => write!(f, "CutOffForFirstFactor({entry:?})"),
             Change::AddWrappingKey(_) => f.write_str("AddWrappingKey"),
             Change::ReplaceWrappingKeys => f.write_str("ReplaceWrappingKeys"),
             Change::AcceptDatabase => f.write_str("AcceptDatabase"),

@@ -4,12 +4,12 @@
 //! A question without changes is answered from the published view, on any core ([`at_once`]). Any other one passes the replica,
 //! which runs the same function again on its newest state, so that two requests on one node never use the same thing twice.
 
-mod api_tokens;
 mod arbiter;
 mod change;
 mod decision;
 mod outcome;
 mod receipt;
+mod revoke;
 
 use std::any::Any;
 use std::fmt;
@@ -22,6 +22,7 @@ pub use change::Change;
 pub use decision::{Decided, Decision, Stop};
 pub use outcome::{Attested, Call, Context, Inquiry, Known, Outcome, Unavailable, UrlSource, Work, Worked};
 pub use receipt::{Holders, Receipt, WriteConcern};
+pub(crate) use revoke::Revocation;
 
 use crate::crypto::Crypto;
 use crate::fault::Invalid;
@@ -122,6 +123,9 @@ pub enum Refusal {
     /// The caller's API token does not permit the change.
     #[error(transparent)]
     Forbidden(TokenDenial),
+    /// This node may lack revocations, so it cannot validate the request's credential. Another node may.
+    #[error("this node is not ready")]
+    Unavailable,
     /// The thing is protected.
     #[error("{what} {name:?} is protected and cannot be deleted")]
     Protected {

@@ -27,6 +27,11 @@ pub struct Policies {
     /// The minimum length of a new password, in characters.
     #[n(4)]
     pub min_password_length: u32,
+    /// Whether the app passwords of an upstream provider's users are suspended after 30 days without a sign-in there.
+    /// The default is true, unless the cluster was created by a version without this policy.
+    #[n(5)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspend_app_passwords: Option<bool>,
 }
 
 /// Who must use two-factor authentication. Later variants are stricter.
@@ -67,6 +72,7 @@ impl Policies {
         two_factor_grace_days: *Policies::GRACE_DAYS.end(),
         check_passwords: false,
         min_password_length: *Policies::PASSWORD_LENGTHS.start(),
+        suspend_app_passwords: None,
     };
 
     /// The stricter value of each key.
@@ -78,6 +84,7 @@ impl Policies {
             two_factor_grace_days: self.two_factor_grace_days.min(other.two_factor_grace_days),
             check_passwords: self.check_passwords || other.check_passwords,
             min_password_length: self.min_password_length.max(other.min_password_length),
+            suspend_app_passwords: self.suspend_app_passwords.max(other.suspend_app_passwords),
         }
     }
 

@@ -15,12 +15,12 @@ use super::second::use_code;
 use super::session::{self, Session};
 use super::totp;
 use super::webauthn::{self, Answer, Made};
-use crate::ask::{Change, Context, Decided, Decision, Stop, Work};
+use crate::ask::{Change, Context, Decided, Decision, Revocation, Stop, Work};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, Credential, ImportedPassword, MAX_PASSKEYS, Passkey, RecoveryCodes,
-    ResetCounts, Sub, TotpKey, UpstreamIdentity, View,
+    Rejection, ResetCounts, Sub, TotpKey, UpstreamIdentity, View,
 };
 use crate::time::Wall;
 use crate::uri;
@@ -177,10 +177,18 @@ impl Session {
     }
 
     /// Validates the session again: on the newest state it may have ended.
+    pub(super) fn revalidate(&self, on: &Context<'_>) -> Result<(), AccountFault> {
+        match on.state.check(self, on.now.wall) {
+            Ok(()) if !self.is_only_for_link() => Ok(()),
+            Err(Rejection::Unavailable) => Err(LoginFault::NotReady.into()),
+            Ok(()) | Err(_) => Err(AccountFault::SignInAgain),
+        }
+    }
+
+    /// Checks that the session is still valid, and recent enough to change the user's credentials.
     pub(super) fn permit(&self, on: &Context<'_>) -> Result<(), AccountFault> {
-        let is_open = session::flaw(on.state, self, on.now.wall).is_none()
-            && on.state.user(&self.user).is_some_and(|user| user.sub == self.sub && !user.is_disabled);
-        let may = is_open && !self.is_only_for_link() && self.may_change(on.state, on.now.wall);
+        self.revalidate(on)?;
+        let may = self.may_change(on.state, on.now.wall);
         if may { Ok(()) } else { Err(AccountFault::SignInAgain) }
     }
 
@@ -189,9 +197,18 @@ impl Session {
         if state.must_enrol(&self.user) { Err(AccountFault::SignInAgain) } else { Ok(()) }
     }
 
+    /// Like [`Session::and_end_all`], for changes that set up a second factor, which may be the user's first.
+    fn and_end_all_for_factor(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
+        if on.state.has_second_factor(&self.user) {
+            return self.and_end_all(on, changes);
+        }
+        changes.extend(Change::revoke(Revocation::FirstFactor(&self.user), on.state));
+        changes
+    }
+
     /// Adds to `changes` the changes that end all sessions and tokens of the user.
     pub(super) fn and_end_all(&self, on: &Context<'_>, mut changes: Vec<Change>) -> Vec<Change> {
-        let ends = Change::end_all_of(&self.user, on.state).into_iter();
+        let ends = Change::revoke(Revocation::User(&self.user), on.state).into_iter();
         changes.extend(ends.filter(|_| !mutants::on(Mutant::NewPasswordEndsNothing)));
         changes
     }
@@ -310,7 +327,7 @@ impl Decision for NewAuthenticator {
         let Session { user, sub, .. } = &self.session;
         let (app, used) = confirm_set_up(on, user, *sub, &self.hidden, &self.code)?;
         let put = Change::put(user.as_str(), &app)?;
-        let mut changes = self.session.and_end_all(on, vec![put, used]);
+        let mut changes = self.session.and_end_all_for_factor(on, vec![put, used]);
         changes.extend(on.state.totp_key_cell(user).map(Change::Remove));
         let has_codes = on.state.recovery_codes(user).is_some_and(|codes| !codes.is_empty());
         let codes = if has_codes { Vec::new() } else { new_codes(on, &self.session, &mut changes)? };
@@ -360,7 +377,7 @@ impl Decision for NewRecoveryCodes {
             let right = "recovery codes require a second factor: add an authenticator app or a passkey first";
             return Err(Invalid::new("codes", right).into());
         }
-        let mut changes = self.session.and_end_all(on, Vec::new());
+        let mut changes = self.session.and_end_all_for_factor(on, Vec::new());
         Ok((new_codes(on, &self.session, &mut changes)?, changes))
     }
 }

@@ -4,6 +4,7 @@
 //! one SHA-256 hash protects it, and a check is cheap enough for every request.
 
 mod manage;
+pub(super) mod provider;
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use zeroize::Zeroizing;
 pub use self::manage::{CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME, RevokeAppPasswords};
 use super::directory::known_standing;
 use crate::mutants::{self, Mutant};
-use crate::state::{Activity, AppPassword, AppProtocol, Capability, Client, DenialReason, Sub, View};
+use crate::state::{Activity, AppPassword, AppProtocol, Capability, Client, DenialReason, Rejection, Sub, View};
 use crate::time::Wall;
 
 const PREFIX: &[u8] = b"symb";
@@ -39,6 +40,8 @@ pub enum AppPasswordDenial {
     Revoked,
     /// The password is valid, but its user may not use the app now.
     Denied(DenialReason),
+    /// The password is suspended until its user signs in through their upstream provider again.
+    ProviderSignInRequired,
 }
 
 impl AppPasswordDenial {
@@ -50,6 +53,7 @@ impl AppPasswordDenial {
             AppPasswordDenial::Expired => "app_password_expired",
             AppPasswordDenial::Revoked => "app_password_revoked",
             AppPasswordDenial::Denied(reason) => reason.name(),
+            AppPasswordDenial::ProviderSignInRequired => "provider_sign_in_required",
         }
     }
 }
@@ -59,7 +63,8 @@ impl AppPasswordDenial {
 pub enum AppPasswordStatus {
     /// The password is accepted.
     Active,
-    /// The user does not have access to the app, or the password lacks a required second factor.
+    /// The user does not have access to the app or must sign in through their provider again, or the password lacks a
+    /// required second factor.
     Suspended,
     /// The password has reached its expiry time.
     Expired,
@@ -152,13 +157,15 @@ impl View {
             .filter(|record| record.client == client_id || mutants::on(Mutant::AppPasswordOpensOtherApp))
             .filter(|_| self.app_for_passwords(client_id).is_some())
             .ok_or(AppPasswordDenial::Wrong)?;
-        if self.is_app_password_revoked(&user, record) {
-            return Err(AppPasswordDenial::Revoked);
-        }
-        if self.has_app_password_expired(record, now) {
-            return Err(AppPasswordDenial::Expired);
-        }
+        self.check(&(&*user, record), now).map_err(|rejection| match rejection {
+            Rejection::Unavailable => AppPasswordDenial::NotReady,
+            Rejection::Expired => AppPasswordDenial::Expired,
+            _ => AppPasswordDenial::Revoked,
+        })?;
         self.admits_app_password(&user, record).map_err(AppPasswordDenial::Denied)?;
+        if self.needs_provider_sign_in(&user, record, now) {
+            return Err(AppPasswordDenial::ProviderSignInRequired);
+        }
         Ok(user)
     }
 
@@ -166,6 +173,9 @@ impl View {
     pub fn app_password_status(&self, user: &str, password: &AppPassword, now: Wall) -> AppPasswordStatus {
         if self.has_app_password_expired(password, now) {
             return AppPasswordStatus::Expired;
+        }
+        if self.needs_provider_sign_in(user, password, now) {
+            return AppPasswordStatus::Suspended;
         }
         self.admits_app_password(user, password).map_or(AppPasswordStatus::Suspended, |()| AppPasswordStatus::Active)
     }

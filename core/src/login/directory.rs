@@ -59,6 +59,14 @@ pub(super) fn known_standing(state: &View, user: &str) -> Result<(), DenialReaso
     if has_ended { Err(DenialReason::Ended) } else { Ok(()) }
 }
 
+impl View {
+    /// Whether the last recheck found the user's directory account locked or removed.
+    pub(crate) fn has_ended_in_directory(&self, user: &str) -> bool {
+        // Without a directory, a listing need not decode every user's credential.
+        self.directory().is_some() && known_standing(self, user) == Err(DenialReason::Ended)
+    }
+}
+
 /// Asks whether the directory locked the account of a user who has their password there, or does not know them any more.
 pub struct HasEnded {
     /// The login name.

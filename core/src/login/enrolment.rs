@@ -10,10 +10,10 @@ use super::account::{self, AccountFault, Codes, SetUpStarted};
 use super::link::enrolment::link_permits;
 use super::password::LoginFault;
 use super::second::{self, Halfway, Ticket};
-use super::session::{self, OpenSession, Session, amr};
+use super::session::{OpenSession, Session, amr};
 use super::webauthn::Answer;
 use super::{passkey, sealed};
-use crate::ask::{Change, Context, Decided, Decision, Outcome, Stop};
+use crate::ask::{Change, Context, Decided, Decision, Outcome, Revocation, Stop};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::{Authenticator, Enrolment, Member, Passkey, PasskeyHandle, ResetCounts, Sub, TotpKey};
@@ -236,7 +236,7 @@ impl Decision for Enrol {
             }
         };
         let codes = account::put_codes(on, &user, sub, resets, &mut changes)?;
-        changes.extend(Change::end_all_of(&user, on.state));
+        changes.extend(Change::revoke(Revocation::FirstFactor(&user), on.state));
         let session = second::open(on, &user, sub, &[&first, method, amr::SEVERAL])?.session;
         Ok((Enrolled { session, codes }, changes))
     }
@@ -250,8 +250,8 @@ impl Decision for DemandSecondFactor {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Ticket, LoginFault> {
         let Session { user, sub, amr, .. } = &self.session;
-        let first = amr.first().filter(|_| session::flaw(on.state, &self.session, on.now.wall).is_none());
-        let first = Halfway::new(on, user, *sub, first.ok_or(LoginFault::TooLate)?);
+        on.state.check(&self.session, on.now.wall).map_err(second::login_fault)?;
+        let first = Halfway::new(on, user, *sub, amr.first().ok_or(LoginFault::TooLate)?);
         let ticket = match on.state.must_enrol(user) {
             true => EnrolmentTicket::issue(on, first, self.is_permitted),
             false => first.ticket(on),

@@ -25,7 +25,7 @@ use super::webauthn::Answer;
 use crate::ask::{Actor, Change, Context, Decided, Decision, Refusal, Stop};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{Activity, Credential, DataKey, KnownCutoffs, Names, Profile, Sub, Subject, View};
+use crate::state::{Activity, Credential, DataKey, KnownCutoffs, Names, Profile, Rejection, Sub, Subject};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon way in by a link v1";
@@ -227,7 +227,7 @@ impl Letter {
         maker: Maker,
         mailed_to: Option<&str>,
     ) -> Letter {
-        let subjects = [Subject::Everybody, Subject::User(user)];
+        let subjects = Subject::of_user(user);
         let known = on.state.cutoffs(&subjects[..2 - usize::from(mutants::on(Mutant::LinkWithoutCutoffs))]);
         let known = [0, 1].map(|place| known.0.get(place).map(Names::to_bytes).unwrap_or_default().into());
         let (user, mailed_to) = (user.to_owned(), mailed_to.map(str::to_owned));
@@ -275,38 +275,35 @@ impl Letter {
             UnsealFault::Void => LinkFault::Damaged.into(),
             UnsealFault::Missing(thing) => Stop::Missing(view.newer(thing), LinkFault::Damaged),
         })?;
-        if view.has_expired(letter.expires(), on.now.wall) {
-            return Err(LinkFault::Ended.into());
-        }
-        let subjects = [Subject::Everybody, Subject::User(&letter.user)];
-        if view.voids(&subjects, &letter.known()) {
-            return Err(LinkFault::Void.into());
-        }
-        // The user may have been added, or enabled again, on another node a moment ago.
-        if !is_still(view, &letter.user, letter.sub) {
-            return Err(Stop::Missing(view.newer(DataKey::User(letter.user)), LinkFault::Void));
-        }
+        let missing = |key| Err(Stop::Missing(view.newer(key), LinkFault::Void));
+        let is_maker_unchanged = match view.check(&letter, on.now.wall) {
+            Ok(()) => true,
+            Err(Rejection::CreatorChanged) => false,
+            Err(Rejection::Unavailable) => return Err(LinkFault::NotReady.into()),
+            Err(Rejection::Expired) => return Err(LinkFault::Ended.into()),
+            // The user may have been added, or enabled again, on another node a moment ago.
+            Err(Rejection::UnknownUser | Rejection::ReplacedUser | Rejection::DisabledUser) => {
+                return missing(DataKey::User(letter.user));
+            }
+            Err(Rejection::UnknownApiToken) => {
+                return missing(DataKey::ApiToken(letter.api_token().unwrap_or_default().to_owned()));
+            }
+            Err(_) => return Err(LinkFault::Void.into()),
+        };
         letter.check_mailbox(view)?;
-        letter.check_api_token(view, on.now.wall)?;
-        letter.judge_maker(on)?;
+        letter.check_api_token(view)?;
+        letter.judge_maker(on, is_maker_unchanged)?;
         Ok(letter)
     }
 
     /// Checks that whoever made the link could still make it today.
-    fn judge_maker(&self, on: &Context<'_>) -> Result<(), Stop<LinkFault>> {
+    fn judge_maker(&self, on: &Context<'_>, is_unchanged: bool) -> Result<(), Stop<LinkFault>> {
         match &self.maker {
             Maker::Operator => Ok(()),
             Maker::Forgotten if may_help_themselves(on.state, &self.user) => Ok(()),
             Maker::Forgotten => Err(LinkFault::Void.into()),
             Maker::Person { .. } if mutants::on(Mutant::LinkMakerUnjudged) => Ok(()),
-            Maker::Person { .. } if self.is_maker_cut_off(on.state) => Err(LinkFault::Void.into()),
-            Maker::Person { user, sub }
-                if is_still(on.state, user, *sub)
-                    && on.state.may_let_in(user, &self.user)
-                    && self.maker_kept_role(on.state, user) =>
-            {
-                Ok(())
-            }
+            Maker::Person { user, .. } if is_unchanged && on.state.may_let_in(user, &self.user) => Ok(()),
             Maker::Person { .. } if on.now.wall.0 < self.made.0.saturating_add(NEWS_MS) => {
                 Err(LinkFault::NotReady.into())
             }
@@ -349,11 +346,6 @@ fn unrestricted(mut session: Session) -> Session {
         *method = amr::PASSWORD.to_owned();
     }
     session
-}
-
-/// Whether this login name still belongs to this person, and they are not disabled.
-fn is_still(view: &View, user: &str, sub: Sub) -> bool {
-    view.user(user).is_some_and(|user| user.sub == sub && !user.is_disabled)
 }
 
 impl MakeLink {

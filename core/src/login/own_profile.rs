@@ -9,12 +9,12 @@ use super::account::AccountFault;
 use super::link::Link;
 use super::password::LoginFault;
 use super::sealed::{self, UnsealFault};
-use super::session::{self, Session};
-use crate::ask::{Change, Context, Decided, Decision, Details, Stop};
+use super::session::Session;
+use crate::ask::{Change, Context, Decided, Decision, Details, Revocation, Stop};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::name::{email_address, is_invisible, spelled};
-use crate::state::{Activity, DataKey, EmailChange, Member, Profile, Sub, Subject, User, View};
+use crate::state::{Activity, DataKey, EmailChange, Member, Profile, Sub, User, View};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon email change v1";
@@ -110,9 +110,8 @@ struct Content {
 
 /// The user of a session that is still valid on the newest state.
 fn user_of<'a>(on: &Context<'a>, session: &Session) -> Result<User<'a>, AccountFault> {
-    let is_open = session::flaw(on.state, session, on.now.wall).is_none() && !session.is_only_for_link();
-    let user = on.state.user(&session.user).filter(|user| is_open && user.sub == session.sub && !user.is_disabled);
-    user.ok_or(AccountFault::SignInAgain)
+    session.revalidate(on)?;
+    on.state.user(&session.user).ok_or(AccountFault::SignInAgain)
 }
 
 fn check_unmanaged(state: &View, user: &str, field: &'static str) -> Result<(), Invalid> {
@@ -217,6 +216,7 @@ fn open<'a>(on: &Context<'a>, link: &str) -> Result<(EmailLink, User<'a>), Stop<
     })?;
     let Content { user: key, sub, address, id } = content;
     let pending = view.pending_email(&key, on.now.wall);
+    let pending = pending.filter(|pending| view.check(&(&*key, *pending), on.now.wall).is_ok());
     let is_pending = pending.is_some_and(|pending| (pending.id, &pending.address) == (id, &address));
     let is_valid = |user: &User<'_>| {
         let is_reused = mutants::on(Mutant::EmailLinkReusable) && user.profile.verified_address() == Some(&address);
@@ -265,7 +265,9 @@ impl Decision for ConfirmEmailChange {
         let profile = Profile { email, email_verified: Some(true), sub: Some(user.sub), ..user.profile.clone() };
         let edit = Change::edit_profile(on.state, key, &profile).map_err(|_| EmailLinkFault::Invalid)?;
         let mut changes: Vec<Change> = edit.into_iter().chain([Change::remove::<EmailChange>(key)]).collect();
-        changes.extend(link.replaced.as_ref().map(|_| Change::cut_off(Subject::Mailbox(key))));
+        if link.replaced.is_some() {
+            changes.extend(Change::revoke(Revocation::Mailbox(key), on.state));
+        }
         Ok((link, changes))
     }
 }

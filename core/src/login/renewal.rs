@@ -64,7 +64,7 @@ impl RenewSession {
     fn continued(&self, on: &Context<'_>, former: &Session) -> Option<Session> {
         let (view, fresh) = (on.state, &self.session);
         let is_same_user = former.sub == fresh.sub || mutants::on(Mutant::OtherUsersSessionContinued);
-        if !is_same_user || session::flaw(view, former, on.now.wall).is_some() {
+        if !is_same_user || session::has_ended(view, former, on.now.wall) {
             return None;
         }
         // An older build keeps a sign-out only until the cookie that it saw expires, so all cookies must expire together.

@@ -13,7 +13,10 @@ use super::totp;
 use crate::ask::{Change, Context, Decided, Decision, Outcome, Question, Stop};
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
-use crate::state::{Activity, DataKey, EntryId, EntryKind, KnownCutoffs, RecoveryCodes, Sub, Subject, TotpKey};
+use crate::state::{
+    Activity, CredentialKind, DataKey, EntryId, EntryKind, RecoveryCodes, Rejection, Requirements, Revocable, Sub,
+    Subject, TotpKey, Validity,
+};
 use crate::time::Wall;
 
 /// The second factor has to follow the first one within this time.
@@ -179,10 +182,40 @@ pub(super) fn open(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Resu
     opened.map(|(cookie, session)| LoggedIn { cookie, session }).ok_or(LoginFault::NotReady)
 }
 
+/// The fault of a sign-in whose earlier step is not accepted.
+pub(super) fn login_fault(rejection: Rejection) -> LoginFault {
+    if rejection == Rejection::Unavailable { LoginFault::NotReady } else { LoginFault::TooLate }
+}
+
+/// A ticket with its expiry time.
+impl Revocable for (&Halfway, Wall) {
+    const KIND: CredentialKind = CredentialKind::SignInTicket;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (Halfway { user, sub, since, known, .. }, expires) = *self;
+        require.unexpired(expires)?;
+        require.issued(*since)?;
+        require.cutoffs_in(&Subject::of_user(user), known)?;
+        require.user(user, *sub)
+    }
+}
+
+/// A cookie with the key of the user who presents it.
+impl Revocable for (&str, &Trusted) {
+    const KIND: CredentialKind = CredentialKind::TrustedBrowser;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (user, Trusted { sub, expires, known }) = *self;
+        require.unexpired(*expires)?;
+        require.cutoffs_in(&Subject::of_user(user), known)?;
+        require.user(user, *sub)
+    }
+}
+
 impl Halfway {
     /// A first factor that was accepted just now.
     pub fn new(on: &Context<'_>, user: &str, sub: Sub, first: &str) -> Halfway {
-        let known = on.state.cutoffs(&[Subject::Everybody, Subject::User(user)]).to_text();
+        let known = on.state.cutoffs(&Subject::of_user(user)).to_text();
         Halfway { user: user.to_owned(), sub, since: on.now.wall, first: first.to_owned(), known }
     }
 
@@ -200,18 +233,13 @@ impl Halfway {
 
     /// Checks that the first factor is at most `ttl_ms` old, and that the user has not changed since.
     pub fn check(&self, on: &Context<'_>, ttl_ms: u64) -> Result<(), Stop<LoginFault>> {
-        let (view, Halfway { user, sub, since, known, .. }) = (on.state, self);
-        let is_new = on.now.wall.0 < since.0.saturating_add(ttl_ms)
-            && *since <= on.now.wall.after(view.config.gossip.max_clock_drift);
-        let known = KnownCutoffs::parse(known).unwrap_or_default();
-        if !is_new || view.voids(&[Subject::Everybody, Subject::User(user)], &known) {
-            return Err(LoginFault::TooLate.into());
-        }
-        match view.user(user) {
-            Some(known) if known.sub == *sub && !known.is_disabled => Ok(()),
-            Some(_) => Err(LoginFault::TooLate.into()),
-            None => Err(Stop::Missing(view.newer(DataKey::User(user.clone())), LoginFault::TooLate)),
-        }
+        let expires = Wall(self.since.0.saturating_add(ttl_ms));
+        on.state.check(&(self, expires), on.now.wall).map_err(|rejection| match rejection {
+            Rejection::UnknownUser => {
+                Stop::Missing(on.state.newer(DataKey::User(self.user.clone())), LoginFault::TooLate)
+            }
+            rejection => login_fault(rejection).into(),
+        })
     }
 
     /// The change that marks this code as used; `None` if the code is wrong.
@@ -279,13 +307,8 @@ impl Decision for ShowSecondFactor {
 
 fn is_trusted(on: &Context<'_>, halfway: &Halfway, cookie: &str) -> bool {
     let trusted = sealed::show_value(on, TRUSTED, cookie);
-    trusted.is_ok_and(|Trusted { sub, expires, known }| {
-        let known = KnownCutoffs::parse(&known).unwrap_or_default();
-        sub == halfway.sub
-            && on.state.meets_policy(&halfway.user, false)
-            && !on.state.has_expired(expires, on.now.wall)
-            && !on.state.voids(&[Subject::Everybody, Subject::User(&halfway.user)], &known)
-    })
+    trusted.is_ok_and(|trusted: Trusted| on.state.check(&(&*halfway.user, &trusted), on.now.wall).is_ok())
+        && on.state.meets_policy(&halfway.user, false)
 }
 
 impl Decision for ReadTicket {
@@ -316,7 +339,7 @@ impl Question for TrustBrowser {
         let trusted = on.state.user(&self.user).map(|user| Trusted {
             sub: user.sub,
             expires: Wall(on.now.wall.0.saturating_add(TRUST_TTL_MS)),
-            known: on.state.cutoffs(&[Subject::Everybody, Subject::User(&self.user)]).to_text(),
+            known: on.state.cutoffs(&Subject::of_user(&self.user)).to_text(),
         });
         Outcome::answer(trusted.and_then(|trusted| sealed::hide_value(on, TRUSTED, &trusted)))
     }

@@ -13,7 +13,8 @@ use crate::codec;
 use crate::config::CUTOFF_TTL;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    Activity, DataKey, DenialReason, EntryId, KnownCutoffs, Sub, Subject, View, WrappingKey, WrappingKeyId,
+    Activity, CredentialKind, DataKey, DenialReason, EntryId, KnownCutoffs, Rejection, Requirements, Revocable, Sub,
+    Subject, Validity, View, WrappingKey, WrappingKeyId, enforce,
 };
 use crate::time::Wall;
 
@@ -147,7 +148,7 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
         sub,
         authenticated: now,
         expires: now.after(view.config.tokens.session_ttl),
-        known: view.cutoffs(&[Subject::Everybody, Subject::User(user)]),
+        known: view.cutoffs(&Subject::of_user(user)),
         amr: amr.iter().map(|&way| way.to_owned()).collect(),
         in_browser: false,
         stays: false,
@@ -276,17 +277,18 @@ impl OpenSession {
         let Some(session) = sealed.decrypt(on, key) else {
             return void("the session cookie failed verification");
         };
-        if let Some(flaw) = flaw(on.state, &session, on.now.wall) {
-            return void(flaw);
-        }
-        match on.state.user(&session.user) {
-            None => Outcome::Missing(
+        match on.state.check(&session, on.now.wall) {
+            Ok(()) => Outcome::answer(Ok(session)),
+            Err(Rejection::Unavailable) => Outcome::answer(Err(SessionFault::NotYet)),
+            Err(Rejection::Expired) => void("the session has expired"),
+            Err(Rejection::NotYetValid) => void("the session's start time is in the future"),
+            Err(Rejection::UnknownUser) => Outcome::Missing(
                 on.state.newer(DataKey::User(session.user)),
                 Err(SessionFault::Void("the session's user no longer exists")),
             ),
-            Some(user) if user.sub != session.sub => void("the session's username now belongs to another user"),
-            Some(user) if user.is_disabled => void("the user is disabled"),
-            Some(_) => Outcome::answer(Ok(session)),
+            Err(Rejection::ReplacedUser) => void("the session's username now belongs to another user"),
+            Err(Rejection::DisabledUser) => void("the user is disabled"),
+            Err(_) => void(REVOKED),
         }
     }
 }
@@ -298,7 +300,7 @@ pub(crate) fn unended(on: &Context<'_>, cookie: &str) -> Option<Session> {
     let (view, now, sealed) = (on.state, on.now.wall, Cookie::parse(cookie)?);
     let session = sealed.decrypt(on, view.wrapping.get(sealed.key)?)?;
     let is_unended =
-        flaw(view, &session, now).is_none() || view.listed_session(&session.user, session.sid, now).is_some();
+        !has_ended(view, &session, now) || view.listed_session(&session.user, session.sid, now).is_some();
     is_unended.then_some(session)
 }
 
@@ -353,17 +355,22 @@ fn assumed_beginning(authenticated: Wall, expires: Wall) -> Wall {
     authenticated.max(expires.before(CUTOFF_TTL))
 }
 
-pub(super) fn flaw(view: &View, session: &Session, now: Wall) -> Option<&'static str> {
-    if view.has_expired(session.expires, now) {
-        return Some("the session has expired");
+/// Whether a session is invalid for a reason that newer data about its user could not change.
+pub(super) fn has_ended(view: &View, session: &Session, now: Wall) -> bool {
+    let validity = view.recorded_validity(session, now);
+    matches!(validity, Err(Rejection::Expired | Rejection::NotYetValid | Rejection::Revoked))
+}
+
+impl Revocable for Session {
+    const KIND: CredentialKind = CredentialKind::Session;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        require.unexpired(self.expires)?;
+        require.issued(self.authenticated)?;
+        enforce(Mutant::CutoffUnread, require.cutoffs(&Subject::of_user(&self.user), &self.known))?;
+        enforce(Mutant::EndedSessionServed, require.not_revoked(EntryId::session(self.sid)))?;
+        require.user(&self.user, self.sub)
     }
-    if session.authenticated > now.after(view.config.gossip.max_clock_drift) {
-        return Some("the session's start time is in the future");
-    }
-    let subjects = [Subject::Everybody, Subject::User(&session.user)];
-    let is_cut = view.voids(&subjects, &session.known) && !mutants::on(Mutant::CutoffUnread);
-    let is_ended = view.entries.contains(&EntryId::session(session.sid)) && !mutants::on(Mutant::EndedSessionServed);
-    (is_cut || is_ended).then_some(REVOKED)
 }
 
 fn aad(version_and_key: &[u8], cluster: &str) -> Vec<u8> {

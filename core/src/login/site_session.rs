@@ -11,7 +11,10 @@ use crate::ask::{Context, Stop};
 use crate::codec;
 use crate::config::SITE_CODE_TTL;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, DenialReason, KnownCutoffs, SiteOrigin, Sub, Subject, View, WrappingKeyId};
+use crate::state::{
+    CredentialKind, DataKey, DenialReason, KnownCutoffs, Rejection, Requirements, Revocable, SiteOrigin, Sub,
+    Subject, Validity, View, WrappingKeyId, enforce,
+};
 use crate::time::Wall;
 
 /// The first byte, which is authenticated. The key is that of session cookies, which begin with a small version number.
@@ -45,6 +48,8 @@ pub(crate) enum SiteSessionFault {
     Invalid,
     /// The session is valid, but its user may not use the app.
     Denied,
+    /// This node may lack revocations.
+    Unavailable,
 }
 
 #[derive(Encode, Decode)]
@@ -86,14 +91,25 @@ impl SiteBinding<'_> {
     }
 }
 
-fn app_subjects<'a>(user: &'a str, app: &'a str) -> [Subject<'a>; 2] {
-    [Subject::Client(app), Subject::Access { user, client: app }]
+/// A code or cookie with its app's ID.
+impl Revocable for (&str, &SiteSession) {
+    const KIND: CredentialKind = CredentialKind::SiteCookie;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (app, SiteSession { session, app_cutoffs, .. }) = *self;
+        enforce(Mutant::SiteCookieOutlivesSession, session.dependencies(require))?;
+        enforce(Mutant::SiteCookieOutlivesDenial, require.cutoffs(&Subject::of_app(&session.user, app), app_cutoffs))
+    }
 }
 
 impl SiteSession {
     /// The caller has checked that the session may use the app.
     pub fn new(on: &Context<'_>, session: Session, app: &str) -> SiteSession {
-        SiteSession { app_cutoffs: on.state.cutoffs(&app_subjects(&session.user, app)), session, issued: on.now.wall }
+        SiteSession {
+            app_cutoffs: on.state.cutoffs(&Subject::of_app(&session.user, app)),
+            session,
+            issued: on.now.wall,
+        }
     }
 
     /// The code or cookie. `None` while there is no wrapping key.
@@ -119,8 +135,32 @@ impl SiteSession {
             .filter(|text| text.len() <= MAX_COOKIE_CHARS)
     }
 
-    /// Decrypts a code or cookie, and checks that its session has not ended.
-    pub fn open(
+    /// Validates a code or cookie, and checks that its user may use the app now.
+    pub fn admit(
+        on: &Context<'_>,
+        binding: SiteBinding<'_>,
+        text: &[u8],
+    ) -> Result<SiteSession, Stop<SiteSessionFault>> {
+        let opened = SiteSession::decrypt(on, binding, text)?;
+        match on.state.check(&(binding.app, &opened), on.now.wall) {
+            Ok(()) => opened.may_use(on, binding.app).map(|()| opened),
+            Err(Rejection::Unavailable) => Err(SiteSessionFault::Unavailable.into()),
+            Err(_) if session::has_ended(on.state, &opened.session, on.now.wall) => {
+                Err(SiteSessionFault::Invalid.into())
+            }
+            // A denial also revokes the cookie, and is the more useful reason.
+            Err(_) => opened.may_use(on, binding.app).and(Err(SiteSessionFault::Invalid.into())),
+        }
+    }
+
+    /// The session that a valid cookie may sign out. A user whom only the access rule excludes can still do that.
+    pub fn for_sign_out(on: &Context<'_>, binding: SiteBinding<'_>, text: &[u8]) -> Option<Session> {
+        let opened = SiteSession::decrypt(on, binding, text).ok()?;
+        let validity = on.state.check(&(binding.app, &opened), on.now.wall);
+        enforce(Mutant::RevokedSiteCookieSignsOut, validity).ok().map(|()| opened.session)
+    }
+
+    fn decrypt(
         on: &Context<'_>,
         binding: SiteBinding<'_>,
         text: &[u8],
@@ -139,10 +179,8 @@ impl SiteSession {
         };
         let plaintext = on.crypto.aead.open(key.session(), nonce, &binding.aad(head, view), sealed);
         let opened = plaintext.and_then(|plaintext| SiteSession::decode(&plaintext)).ok_or_else(invalid)?;
-        let has_ended = session::flaw(view, &opened.session, on.now.wall).is_some()
-            && !mutants::on(Mutant::SiteCookieOutlivesSession);
         let is_late = binding.state.is_some() && !opened.is_recent(on) && !mutants::on(Mutant::SiteCodeNeverExpires);
-        if has_ended || is_late { Err(invalid().into()) } else { Ok(opened) }
+        if is_late { Err(invalid().into()) } else { Ok(opened) }
     }
 
     fn decode(plaintext: &[u8]) -> Option<SiteSession> {
@@ -170,7 +208,7 @@ impl SiteSession {
 
     /// Checks that the user of an opened session may use the app now. Peers are asked only just after the sign-in,
     /// when the issuing node may have had newer data, so that a script which keeps polling causes no lookups.
-    pub fn may_use(&self, on: &Context<'_>, app: &str) -> Result<(), Stop<SiteSessionFault>> {
+    fn may_use(&self, on: &Context<'_>, app: &str) -> Result<(), Stop<SiteSessionFault>> {
         let (view, user) = (on.state, self.session.user.as_str());
         let verdict = match self.session.may_use(view, app) {
             _ if view.get::<Sub>(user) != Some(&self.session.sub) => Err(SiteSessionFault::Invalid),
@@ -182,13 +220,5 @@ impl SiteSession {
             true => Stop::Missing(view.newer_use(user, app), fault),
             false => fault.into(),
         })
-    }
-
-    /// Checks that the app's access has not been revoked since the sign-in, as by a denial or the app's deletion.
-    pub fn check_access(&self, view: &View, app: &str) -> Result<(), Stop<SiteSessionFault>> {
-        let user = self.session.user.as_str();
-        let is_revoked =
-            view.voids(&app_subjects(user, app), &self.app_cutoffs) && !mutants::on(Mutant::SiteCookieOutlivesDenial);
-        if is_revoked { Err(SiteSessionFault::Invalid.into()) } else { Ok(()) }
     }
 }

@@ -8,6 +8,7 @@ mod profile;
 
 use serde_json::{Map, Value};
 
+use super::app_password::provider::record_sign_in;
 use super::directory::{DirectoryStatus, standing};
 use super::password::LoggedIn;
 use super::second::{self, Passed};
@@ -181,6 +182,9 @@ pub(super) fn let_in(
         DirectoryStatus::Ask(work) => return Err(Stop::Work(work)),
         DirectoryStatus::Silent => return Err(UpstreamFault::NotReady.into()),
     });
+    if let Some(owner) = known.filter(|_| !is_directory(on.state, upstream)) {
+        changes.extend(record_sign_in(on, &id, owner));
+    }
     let passed = match second::admit(on, &user, sub, first) {
         Ok(Passed::In(LoggedIn { session, .. })) => {
             let authenticated = who.authenticated.unwrap_or(on.now.wall).min(on.now.wall);

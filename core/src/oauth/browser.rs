@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::sealed::{self, SealedKind};
 use crate::ask::{Context, Outcome, Question};
 use crate::codec;
-use crate::state::{KnownCutoffs, Subject, View};
+use crate::state::{CredentialKind, KnownWrites, Mark, Requirements, Revocable, Subject, Validity, View};
 
 /// Makes the cookie by which a browser is recognised later.
 pub struct RememberBrowser {
@@ -35,6 +35,20 @@ struct KnownBrowser {
     /// The cutoffs that were known: of everybody, and of the user.
     #[n(1)]
     known: String,
+    /// The known marks of the same subjects. Older builds omit them.
+    #[n(2)]
+    marks: Option<Vec<KnownWrites>>,
+}
+
+/// A cookie with the key of the user who presents it.
+impl Revocable for (&str, &KnownBrowser) {
+    const KIND: CredentialKind = CredentialKind::KnownBrowser;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (user, KnownBrowser { known, marks, .. }) = *self;
+        require.marks(&Mark::of_user(user), marks.as_deref().unwrap_or_default())?;
+        require.cutoffs_in(&Subject::of_user(user), known)
+    }
 }
 
 /// A hash of a user's `sub`, passwords and authenticator app. `None` if there is no such user.
@@ -54,8 +68,9 @@ impl Question for RememberBrowser {
     const NAME: &'static str = "remember_browser";
 
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
-        let known = on.state.cutoffs(&[Subject::Everybody, Subject::User(&self.user)]).to_text();
-        let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser { account, known });
+        let known = on.state.cutoffs(&Subject::of_user(&self.user)).to_text();
+        let marks = Some(on.state.known_marks(&Mark::of_user(&self.user)));
+        let browser = account_digest(on.state, &self.user).map(|account| KnownBrowser { account, known, marks });
         Outcome::answer(
             browser.and_then(|browser| sealed::encrypt(on, SealedKind::Browser, &codec::bytes_of(&browser))),
         )
@@ -70,10 +85,9 @@ impl Question for IsKnownBrowser {
     fn decide(&self, on: &Context<'_>) -> Outcome<bool> {
         let shown = sealed::decrypt(on, SealedKind::Browser, &self.cookie).ok();
         let browser = shown.and_then(|bytes| codec::value_of::<KnownBrowser>(&bytes).ok());
-        Outcome::answer(browser.is_some_and(|KnownBrowser { account, known }| {
-            let known = KnownCutoffs::parse(&known).unwrap_or_default();
-            account_digest(on.state, &self.user) == Some(account)
-                && !on.state.voids(&[Subject::Everybody, Subject::User(&self.user)], &known)
+        Outcome::answer(browser.is_some_and(|browser| {
+            account_digest(on.state, &self.user) == Some(browser.account)
+                && on.state.check(&(&*self.user, &browser), on.now.wall).is_ok()
         }))
     }
 }

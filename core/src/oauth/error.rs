@@ -2,6 +2,8 @@
 
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 
+use crate::state::Rejection;
+
 /// Seconds after which a client may try again when this node cannot issue tokens.
 const RETRY_AFTER_S: u32 = 2;
 
@@ -24,6 +26,16 @@ pub struct OAuthError {
 }
 
 impl OAuthError {
+    /// This error for a rejected credential, unless the node could not validate it.
+    pub(crate) fn unless_unavailable(self, rejection: Rejection) -> OAuthError {
+        if rejection == Rejection::Unavailable { OAuthError::not_ready() } else { self }
+    }
+
+    /// The error of a node that may not validate credentials.
+    pub(crate) fn not_ready() -> OAuthError {
+        OAuthError::temporarily_unavailable("this node is not ready")
+    }
+
     fn new(error: &'static str, status: u16, description: &str) -> OAuthError {
         let description = description.chars().map(|c| if is_allowed(c) { c } else { '?' }).collect();
         OAuthError { error, description, status, challenge: false, retry_after_s: None }

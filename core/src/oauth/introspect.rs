@@ -8,15 +8,15 @@ use serde_json::{Map, Value, json};
 use super::claims::for_access_token;
 use super::client::{Caller, authenticate_as};
 use super::outside::{self, Outside};
-use super::person::{Gone, Person, person};
-use super::verify::{Flaw, Proof, VerifiedToken, verify};
+use super::person::{AcceptedToken, Person, TokenFault, validate_access_token};
+use super::verify::Proof;
 use super::{
     AccessTokenClaims, ActClaim, Audience, Confirmation, OAuthError, Presentation, UnsignedJwt, chosen, signer_for,
 };
 use super::{keycloak, pairwise};
 use crate::ask::{Context, Outcome, Question, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Activity, AppProtocol, Client, DataKey, Namespace, View};
+use crate::state::{AppProtocol, Client, Namespace, View};
 
 /// The introspection response. It serialises to the JSON of RFC 7662, section 2.2.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -137,31 +137,24 @@ impl Introspect {
         }
         let token = self.presentation.form.get("token");
         let token = token.ok_or_else(|| OAuthError::invalid_request("token is missing"))?;
-        if !on.state.may(Activity::Validate) {
-            let error = "this node is not ready";
-            return Err(OAuthError::temporarily_unavailable(error).into());
-        }
         let told = |told| Ok(Outcome::answer(Ok(told)));
         // If no node knows the key, the token is not ours.
         let unknown = |wanted| Ok(Outcome::Missing(wanted, Ok(Introspection::Inactive)));
-        match verify(on.state, token, on.now.wall, &self.proof) {
-            Ok(VerifiedToken { claims, .. }) if is_for(on.state, &caller, &claims) => match person(on, &claims) {
-                // The token may have been issued to another app, whose access rule is not the caller's.
-                Ok(Some(person))
-                    if !person.may_use(on.state, &caller.id) && !mutants::on(Mutant::IntrospectorRuleUnread) =>
-                {
-                    unknown(on.state.newer_use(&person.name, &caller.id))
-                }
-                Ok(person) => {
-                    told(Introspection::Active(Box::new(ActiveToken::of(on.state, &caller, claims, person))))
-                }
-                Err(Gone::Missing(wanted)) => unknown(wanted),
-                Err(Gone::Void) => told(Introspection::Inactive),
-            },
-            Ok(_) => told(Introspection::Inactive),
-            Err(Flaw::UnknownKey(kid)) => unknown(on.state.newer(DataKey::TokenKey(kid))),
-            Err(Flaw::Malformed) => told(of_outside(on, &caller, token)?),
-            Err(_) => told(Introspection::Inactive),
+        match validate_access_token(on, token, &self.proof) {
+            Ok(AcceptedToken { claims, .. }) if !is_for(on.state, &caller, &claims) => told(Introspection::Inactive),
+            // The token may have been issued to another app, whose access rule is not the caller's.
+            Ok(AcceptedToken { person: Some(person), .. })
+                if !person.may_use(on.state, &caller.id) && !mutants::on(Mutant::IntrospectorRuleUnread) =>
+            {
+                unknown(on.state.newer_use(&person.name, &caller.id))
+            }
+            Ok(AcceptedToken { claims, person }) => {
+                told(Introspection::Active(Box::new(ActiveToken::of(on.state, &caller, claims, person))))
+            }
+            Err(TokenFault::Unavailable) => Err(OAuthError::not_ready().into()),
+            Err(TokenFault::Missing(wanted)) => unknown(wanted),
+            Err(TokenFault::Malformed) => told(of_outside(on, &caller, token)?),
+            Err(TokenFault::Invalid) => told(Introspection::Inactive),
         }
     }
 }
@@ -193,7 +186,6 @@ impl Question for Introspect {
         self.presentation.names()
     }
 
-    /// A node answers introspection even while it is not ready, which only prevents writes and issuing tokens.
     fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
         self.answer(on).unwrap_or_else(|stop| stop.outcome(Err))
     }

@@ -72,6 +72,7 @@ pub use logout_schedule::LogoutSchedule;
 pub use mcp::McpClient;
 pub(crate) use mcp::is_reserved_scope;
 pub use password_login::{ClaimWish, IssueForLogin, RenewLogin};
+pub(crate) use person::validate_access_token;
 pub use pkeys::pkeys;
 pub use revoke::Revoke;
 pub use rp_logout::{CheckLogoutRedirect, FindLogoutRedirect, Leaving, LogoutRedirect, RejectedRedirect, SignOut};

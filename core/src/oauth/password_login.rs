@@ -112,8 +112,8 @@ impl Decision for RenewLogin {
         if renewal.client != id || on.state.has_expired(renewal.expires, on.now.wall) || renewal.turn >= MAX_TURNS {
             return Err(invalid("the refresh token has expired: sign in again").into());
         }
-        if on.state.is_over(GrantId(renewal.grant)) {
-            return Err(invalid("the session has been revoked: sign in again").into());
+        if let Err(rejection) = on.state.check(&GrantId(renewal.grant), on.now.wall) {
+            return Err(invalid("the session has been revoked: sign in again").unless_unavailable(rejection).into());
         }
         if renewal.has_two_holders(on.state) {
             let why = invalid("the refresh token was reused, so the session has been revoked: sign in again");

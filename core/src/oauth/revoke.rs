@@ -3,7 +3,7 @@
 use super::grants::refresh_token;
 use super::keycloak::tokens::without_envelope;
 use super::mcp::authenticate_for_tokens;
-use super::person::{person, unseal};
+use super::person::unseal;
 use super::verify::{Flaw, Presented, Proof, verify};
 use super::{OAuthError, Presentation, password_login};
 use crate::ask::{Change, Context, Outcome, Question, Stop};
@@ -51,8 +51,7 @@ impl Revoke {
                 // A client that revokes too many of one person's tokens loses all its tokens for that person, and no
                 // others.
                 // All users of an MCP client share its ID, so its quota must never be charged to the client.
-                let of_mcp = unseal(on, &verified.claims).ok().flatten().filter(|person| person.mcp.is_some());
-                let owner = match of_mcp.map_or_else(|| person(on, &verified.claims), |person| Ok(Some(person))) {
+                let owner = match unseal(on, &verified.claims) {
                     Ok(Some(person)) => {
                         Subject::Access { user: &person.name, client: person.client_key(&caller.id) }.entry()
                     }

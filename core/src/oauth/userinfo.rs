@@ -7,11 +7,11 @@ use zeroize::Zeroizing;
 
 use super::claims::ClaimsFor;
 use super::dpop::{BadProof, KeyProof, ProofTarget};
-use super::person::{Gone, person};
-use super::verify::{Flaw, Proof, VerifiedToken, verify};
+use super::person::{AcceptedToken, validate_access_token};
+use super::verify::Proof;
 use super::{AccessTokenClaims, ClientCertificate, Confirmation, OAuthError, UnsignedJwt, chosen, signer_for};
-use crate::ask::{Context, Decided, Decision, Stop};
-use crate::state::{Activity, Client, DataKey};
+use crate::ask::{Context, Decided, Decision};
+use crate::state::Client;
 
 /// `GET /userinfo` with an access token.
 pub struct UserInfo {
@@ -107,28 +107,19 @@ impl Decision for UserInfo {
     const NAME: &'static str = "userinfo";
 
     fn judge(&self, on: &Context<'_>) -> Decided<UserInfoReply, BearerError> {
-        let invalid = BearerError::InvalidToken;
-        if !on.state.may(Activity::Validate) {
-            return Err(BearerError::NotYet.into());
-        }
-        let claims = match verify(on.state, &self.token, on.now.wall, &self.proof) {
-            Ok(VerifiedToken { claims, .. }) => claims,
-            Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(DataKey::TokenKey(kid)), invalid)),
-            Err(_) => return Err(invalid.into()),
-        };
+        let AcceptedToken { claims, person } = validate_access_token(on, &self.token, &self.proof)
+            .map_err(|fault| fault.stop(BearerError::InvalidToken, BearerError::NotYet))?;
         self.check_key(on, &claims)?;
         let scopes: Vec<&str> = claims.scope.as_deref().unwrap_or_default().split(' ').collect();
-        match person(on, &claims) {
-            Err(Gone::Void) => Err(invalid.into()),
-            Err(Gone::Missing(wanted)) => Err(Stop::Missing(wanted, invalid)),
-            Ok(Some(person)) if scopes.contains(&"openid") => {
+        match person {
+            Some(person) if scopes.contains(&"openid") => {
                 let client = on.state.get::<Client>(&claims.client_id);
                 let telling = ClaimsFor { view: on.state, client, scopes: &scopes, named: &person.told };
                 let mut told = telling.of(&person.name);
                 told.insert("sub".into(), claims.sub.as_str().into());
                 Ok((UserInfo::told(on, &claims.client_id, told)?, Vec::new()))
             }
-            Ok(_) => Err(BearerError::InsufficientScope.into()),
+            _ => Err(BearerError::InsufficientScope.into()),
         }
     }
 }

@@ -5,7 +5,10 @@ use std::sync::OnceLock;
 
 use super::jwt::{self, AccessTokenClaims, Unverified};
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, KeyStage, KnownCutoffs, Subject, View, status};
+use crate::state::{
+    CredentialKind, EntryId, KeyStage, KnownCutoffs, Rejection, Requirements, Revocable, Subject, Validity, View,
+    enforce,
+};
 use crate::time::Wall;
 
 /// A token that is good.
@@ -48,7 +51,8 @@ pub enum Flaw {
 #[derive(Debug, Default)]
 pub struct Proof(OnceLock<bool>);
 
-/// Verifies an access token of any node of the cluster.
+/// Verifies an access token of any node of the cluster. This checks neither the token's user nor whether this node may
+/// validate, so it is not sufficient to grant access.
 ///
 /// # Errors
 /// Why the token is refused.
@@ -95,30 +99,31 @@ impl<'a> Presented<'a> {
         if !unsigned && !*proof.0.get_or_init(|| key.verify(*algorithm, signed, signature)) {
             return Err(Flaw::BadSignature);
         }
-        if self.is_revoked(view) && !mutants::on(Mutant::RevocationUnread) {
-            return Err(Flaw::Revoked);
-        }
-        let mut clients = [&claims.client_id].into_iter().chain(&claims.origin);
-        if clients.any(|client| view.is_denied(status::CLIENTS, client)) && !mutants::on(Mutant::DeletedClientKept) {
-            return Err(Flaw::DeletedClient);
-        }
-        Ok(())
-    }
-
-    /// Whether the token itself, or every token of its client, was revoked. An unreadable list of known cutoffs counts
-    /// as empty.
-    fn is_revoked(&self, view: &View) -> bool {
-        let Unverified { claims, .. } = &self.token;
-        let known = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
-        let origin = claims.origin.as_deref().map(Subject::Client);
-        view.entries.contains(&self.id)
-            || view.voids(&[Subject::Everybody, Subject::Client(&claims.client_id)], &known)
-            || origin.is_some_and(|origin| view.voids(&[origin], &known.of_origin()))
+        view.recorded_validity(self, now).map_err(|rejection| match rejection {
+            Rejection::DeletedApp => Flaw::DeletedClient,
+            _ => Flaw::Revoked,
+        })
     }
 
     /// The client that the token says it was issued to; nothing of it is verified.
     pub fn claimed_client(&self) -> &str {
         &self.token.claims.client_id
+    }
+}
+
+/// The dependencies that can be read without a wrapping key.
+impl Revocable for Presented<'_> {
+    const KIND: CredentialKind = CredentialKind::AccessToken;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let AccessTokenClaims { client_id, origin, cut, .. } = &self.token.claims;
+        let known = cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
+        let by_revocations = require
+            .not_revoked(self.id)
+            .and(require.cutoffs(&[Subject::Everybody, Subject::Client(client_id)], &known))
+            .and(require.cutoffs(origin.as_deref().map(Subject::Client).as_slice(), &known.of_origin()));
+        enforce(Mutant::RevocationUnread, by_revocations)?;
+        enforce(Mutant::DeletedClientKept, [client_id].into_iter().chain(origin).try_for_each(|id| require.app(id)))
     }
 }
 

@@ -13,8 +13,7 @@ use crate::ask::{
 };
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, EntryId, MissingData, Names, View};
-use crate::time::Wall;
+use crate::state::{DataKey, MissingData, View};
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
 /// How often one question may be put off, for peers and for slow work together.
@@ -273,6 +272,7 @@ impl Replica {
                 }
             }
             Change::CutOff(entry) => basis.entries |= self.cut_off(entry, self.clock.wall().after(CUTOFF_TTL)),
+            Change::CutOffForFirstFactor(entry) => basis.entries |= self.cut_off_for_first_factor(entry),
             Change::AddWrappingKey(key) => {
                 let (cells, record) = self.add_wrapping_key(key, "set");
                 basis.cells |= cells;
@@ -298,15 +298,5 @@ impl Replica {
             Change::Invite(id) => basis.entries |= self.invite(id),
             Change::RotateSigningKey => basis.record |= self.rotate_signing_keys(),
         }
-    }
-
-    /// Writes a cutoff in this replica's name. Only the greatest number of a replica counts, so each number is greater than the last one,
-    /// whatever the clock says.
-    pub(super) fn cut_off(&mut self, entry: EntryId, expiry: Wall) -> bool {
-        let known = self.journal.head().entries.get(&entry).and_then(Names::read).unwrap_or_default();
-        let last = known.0.get(self.journal.replica_id());
-        let number = self.clock.stamp().0.max(last.saturating_add(1));
-        let names = Names::one(self.journal.replica_id(), number).write();
-        self.journal.add_entry(expiry, entry, names, true)
     }
 }

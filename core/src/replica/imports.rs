@@ -63,7 +63,8 @@ impl Replica {
     /// Writes the origins that an accepted database lacks, so that no other node imports these users again.
     pub(super) fn replicate_import_record(&mut self) {
         let lost = self.recovery.imported().iter().filter(|name| self.journal.head().get::<Origin>(name).is_none());
-        let origins: Vec<Change> = lost.filter_map(|name| Change::put(name.as_str(), &Origin {}).ok()).collect();
+        let origins: Vec<Change> =
+            lost.filter_map(|name| Change::put(name.as_str(), &Origin { policy_defaults: None }).ok()).collect();
         origins.into_iter().for_each(|origin| self.change(origin, &mut Default::default()));
     }
 

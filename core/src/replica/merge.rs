@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::parts::{Held, MAX_ENTRY_AHEAD};
 use super::{Fact, Replica};
 use crate::admission;
-use crate::ask::Change;
+use crate::ask::{Change, Revocation};
 use crate::config::{MAX_MEMBERS, MAX_OUT, MAX_PEERS};
 use crate::crdt::{Delta, NodeId, ReplicaId, VersionVector};
 use crate::crypto::{PublicPoint, Signature};
@@ -198,7 +198,8 @@ impl Replica {
     fn complete_removals(&mut self, before: &VersionVector, sender: &VersionVector, changed: &[CellId]) {
         let view = self.journal.head();
         let users = view.users_missed_by_removals(before, sender, changed);
-        let changes: Vec<Change> = users.into_iter().flat_map(|user| Change::end_all_of(user, view)).collect();
+        let changes: Vec<Change> =
+            users.into_iter().flat_map(|user| Change::revoke(Revocation::User(user), view)).collect();
         changes.into_iter().for_each(|change| self.change(change, &mut Default::default()));
     }
 

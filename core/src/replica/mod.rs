@@ -27,6 +27,7 @@ pub mod recording;
 mod recovered;
 mod recovery;
 mod release;
+mod revoke;
 mod roster;
 mod stats;
 mod token_keys;

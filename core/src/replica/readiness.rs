@@ -3,12 +3,12 @@
 
 use super::parts::{Doubts, MAX_ENTRY_AHEAD, is_confirmed};
 use super::{Fact, Replica};
-use crate::ask::Change;
+use crate::ask::Revocation;
 use crate::crdt::Epoch;
 use crate::crypto::JwsAlgorithm;
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{Readiness, Subject};
+use crate::state::Readiness;
 use crate::time::{Now, Wall};
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
@@ -190,7 +190,7 @@ impl Replica {
         self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
         if !self.journal.has_failed() && self.journal.head().entries.mark() > self.clock.wall() {
             self.journal.lower_purge_mark(self.clock.wall());
-            self.change(Change::cut_off(Subject::Everybody), &mut Default::default());
+            self.revoke(Revocation::Everything, self.clock.wall());
         }
         self.judge_readiness();
     }
@@ -252,21 +252,9 @@ impl Replica {
             return;
         }
         self.mend_after_clock_error();
-        self.sweep_app_passwords();
+        self.sweep_credentials();
         let slack = self.journal.head().config.gossip.max_clock_drift * 2;
         let over = self.clock.wall().before(slack);
         self.journal.purge_entries(Wall(Epoch::of(over).start().0.saturating_sub(1)));
-    }
-
-    /// Removes the app passwords that a cutoff revokes. Not every cutoff comes with a permanent mark, so they could
-    /// otherwise become valid again when it is purged.
-    fn sweep_app_passwords(&mut self) {
-        if self.journal.has_failed() || self.clock.is_doubtful() || !self.upkeep.may_sweep(self.clock.wall()) {
-            return;
-        }
-        let revoked: Vec<_> = self.journal.head().cut_off_app_passwords().collect();
-        for cell in revoked {
-            self.remove(cell);
-        }
     }
 }

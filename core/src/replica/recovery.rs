@@ -3,11 +3,10 @@
 
 use super::parts::{Held, RestoredKeys};
 use super::{Fact, Replica};
-use crate::ask::Actor;
-use crate::config::CUTOFF_TTL;
+use crate::ask::{Actor, Revocation};
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{ApiToken, Capability, CellId, Consent, Member, Subject, Unconfirmed, status};
+use crate::state::{Capability, CellId, Subject, Unconfirmed, status};
 use crate::time::Wall;
 use crate::wire::audit::AuditEntry;
 
@@ -31,7 +30,7 @@ impl Replica {
         if is_alone && self.recovery.mark() == Some(Unconfirmed::Restored) {
             self.accept_database(latest);
         } else if is_alone {
-            self.cut_off(Subject::Everybody.entry(), latest.after(CUTOFF_TTL));
+            self.revoke(Revocation::Everything, latest);
         }
         let actor = Actor::Operator.to_string();
         let line =
@@ -87,17 +86,7 @@ impl Replica {
     pub(super) fn accept_database(&mut self, now: Wall) {
         self.recovery.clear_mark();
         self.recovery.stop_waiting();
-        for subject in [Subject::Everybody, Subject::Acceptance] {
-            self.cut_off(subject.entry(), now.after(CUTOFF_TTL));
-        }
-        if self.journal.head().supports(Capability::API_TOKENS) {
-            self.write(ApiToken::reset_cell(), status::denied());
-        }
-        // Consents would outlive the cutoff.
-        let consents: Vec<_> = self.journal.head().ids(Consent::COLLECTION, "").cloned().collect();
-        for id in consents {
-            self.remove(CellId::of::<Consent>(id));
-        }
+        self.revoke(Revocation::Database, now);
         if !mutants::on(Mutant::AcceptKeepsKeys) {
             self.withdraw_signing_keys(&RestoredKeys::of(self.journal.head()));
             self.replace_wrapping_keys();

@@ -10,7 +10,10 @@ use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
 
 use super::text::{check_name, check_text};
-use super::{CellId, Collection, KnownCutoffs, Member, Names, Sub, Subject, TokenGrant, TokenRole, View, status};
+use super::{
+    CellId, Collection, CredentialKind, Mark, Member, Names, Rejection, Requirements, Revocable, Sub, Subject,
+    TokenGrant, TokenRole, Validity, View, enforce, status,
+};
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -20,7 +23,7 @@ use crate::time::Wall;
 pub const MAX_TOKEN_OWNERS: usize = 16;
 const MAX_NAME_BYTES: usize = 64;
 /// The ID of the revocation that applies to all earlier tokens. Token IDs are hexadecimal.
-const ALL_TOKENS: &str = "all";
+pub(super) const ALL_TOKENS: &str = "all";
 
 /// A credential for the admin API. The ID of its cell is the public part of the token.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -58,6 +61,10 @@ pub struct ApiToken {
     /// The cluster-wide cutoffs that were known at creation. An older build writes only these when it revokes everything.
     #[n(9)]
     pub cutoffs: String,
+    /// The administrator who created the token for another owner, and has therefore seen it. The token ends with this
+    /// account, until another administrator transfers it.
+    #[n(10)]
+    pub creator: Option<TokenOwner>,
 }
 
 /// A user on whom a token depends.
@@ -115,6 +122,15 @@ impl KnownWrites {
         KnownWrites(names.to_bytes().into())
     }
 
+    pub(super) fn dots(&self) -> Vec<Dot> {
+        Names::from_bytes(&self.0).unwrap_or_default().0.iter().map(|(replica, seq)| Dot { replica, seq }).collect()
+    }
+
+    /// The encoded writes; empty if there are none.
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
     /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
     pub(super) fn include(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
         let names = Names::from_bytes(&self.0).unwrap_or_default();
@@ -132,7 +148,7 @@ impl Member for ApiToken {
         if self.role != TokenRole::Admin && !self.grants.is_empty() {
             return Err(Invalid::new("grants", "only a token with the admin role can have grants"));
         }
-        self.owners().try_for_each(|owner| check_name("owner", &owner.user))
+        self.owners().chain(&self.creator).try_for_each(|owner| check_name("owner", &owner.user))
     }
 }
 
@@ -142,39 +158,74 @@ impl ApiToken {
         CellId::new(status::API_TOKENS, ALL_TOKENS)
     }
 
+    /// Whether disabling or deleting this user revokes the token.
+    pub(crate) fn ends_with(&self, user: &str) -> bool {
+        self.owner.user == user || self.creator.as_ref().is_some_and(|creator| creator.user == user)
+    }
+
     /// The former owners and the current one.
     pub fn owners(&self) -> impl Iterator<Item = &TokenOwner> {
         self.former_owners.iter().chain([&self.owner])
     }
 }
 
+/// An API token with its concurrent values, all of which apply.
+pub(crate) struct StoredToken<'a> {
+    id: &'a str,
+    latest: &'a ApiToken,
+    versions: Vec<&'a ApiToken>,
+    /// True only with a mutant.
+    ignores_revocation: bool,
+}
+
+impl<'a> StoredToken<'a> {
+    pub fn find(view: &'a View, id: &'a str) -> Option<StoredToken<'a>> {
+        let ignores_revocation = mutants::on(Mutant::TransferRevivesApiToken)
+            && view.written(ApiToken::COLLECTION, id) > view.written(status::API_TOKENS, id);
+        Some(StoredToken {
+            id,
+            latest: view.get(id)?,
+            versions: view.token_versions(id).collect(),
+            ignores_revocation,
+        })
+    }
+}
+
+impl Revocable for StoredToken<'_> {
+    const KIND: CredentialKind = CredentialKind::ApiToken;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        if !self.ignores_revocation {
+            require.mark(Mark::ApiToken(self.id), &KnownWrites::default())?;
+        }
+        require.mark(Mark::Cluster, &self.latest.resets)?;
+        require.cutoffs_in(&[Subject::Everybody], &self.latest.cutoffs)?;
+        for token in &self.versions {
+            token.owners().chain(&token.creator).try_for_each(|owner| require.owner(owner))?;
+        }
+        // Expiry comes last, because only a revocation ends the links that the token created.
+        enforce(Mutant::ApiTokenNeverExpires, require.unexpired(self.latest.expires))
+    }
+}
+
 impl View {
     /// The record of a user who becomes a token's owner now. `None` if the user does not exist.
     pub fn token_owner(&self, user: &str) -> Option<TokenOwner> {
-        let status = KnownWrites::of(self.live_writes(status::USERS, user));
+        let status = self.known_writes(Mark::UserStatus(user));
         Some(TokenOwner { user: user.to_owned(), sub: self.user(user)?.sub, status })
     }
 
     /// The revocations of all tokens that a new token records.
     pub fn token_resets(&self) -> KnownWrites {
-        KnownWrites::of(self.live_writes(status::API_TOKENS, ALL_TOKENS))
-    }
-
-    /// Whether a credential was created with knowledge of every revocation of everything.
-    pub(super) fn knows_token_resets(&self, known: &KnownWrites) -> bool {
-        known.include(self.live_writes(status::API_TOKENS, ALL_TOKENS))
+        self.known_writes(Mark::Cluster)
     }
 
     /// The status of a token. `None` if it does not exist.
     pub fn token_status(&self, id: &str, now: Wall) -> Option<TokenStatus> {
-        let token = self.get::<ApiToken>(id)?;
-        let has_expired = self.has_expired(token.expires, now) && !mutants::on(Mutant::ApiTokenNeverExpires);
-        Some(if self.is_token_revoked(id, token) {
-            TokenStatus::Revoked
-        } else if has_expired {
-            TokenStatus::Expired
-        } else {
-            TokenStatus::Active
+        Some(match self.recorded_validity(&StoredToken::find(self, id)?, now) {
+            Ok(()) => TokenStatus::Active,
+            Err(Rejection::Expired) => TokenStatus::Expired,
+            Err(_) => TokenStatus::Revoked,
         })
     }
 
@@ -186,7 +237,7 @@ impl View {
 
     /// The active tokens that end if this user is disabled or deleted.
     pub fn tokens_of<'a>(&'a self, user: &'a str, now: Wall) -> impl Iterator<Item = (&'a str, &'a ApiToken)> {
-        self.active_tokens(now).filter(move |(id, _)| self.token_versions(id).any(|token| token.owner.user == user))
+        self.active_tokens(now).filter(move |(id, _)| self.token_versions(id).any(|token| token.ends_with(user)))
     }
 
     /// The concurrent values of a token. There are several after concurrent transfers, and all of them apply.
@@ -203,6 +254,7 @@ impl View {
                 merged.former_owners.push(owner.clone());
             }
         }
+        merged.creator = self.token_versions(id).find_map(|token| token.creator.clone());
         Some(merged)
     }
 
@@ -212,24 +264,11 @@ impl View {
         ids.filter_map(|id| Some((id, self.written(status::API_TOKENS, id)?)))
     }
 
-    fn is_token_revoked(&self, id: &str, token: &ApiToken) -> bool {
-        let is_overwritten = mutants::on(Mutant::TransferRevivesApiToken)
-            && self.written(ApiToken::COLLECTION, id) > self.written(status::API_TOKENS, id);
-        let cutoffs = KnownCutoffs::parse(&token.cutoffs).unwrap_or_default();
-        self.is_denied(status::API_TOKENS, id) && !is_overwritten
-            || !self.knows_token_resets(&token.resets)
-            || self.voids(&[Subject::Everybody], &cutoffs)
-            || !self.token_versions(id).flat_map(ApiToken::owners).all(|owner| self.is_unchanged(owner))
-    }
-
-    /// Whether the user has existed and been enabled ever since they became an owner.
-    fn is_unchanged(&self, owner: &TokenOwner) -> bool {
-        let was_never_disabled = owner.status.include(self.live_writes(status::USERS, &owner.user))
-            || mutants::on(Mutant::ApiTokenOutlivesOwner);
-        was_never_disabled && self.user(&owner.user).is_some_and(|user| user.sub == owner.sub && !user.is_disabled)
-    }
-
-    pub(super) fn live_writes(&self, collection: Collection, id: &str) -> impl Iterator<Item = Dot> + use<'_> {
-        self.cell(collection, id).into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot)
+    /// The IDs of the tokens that a cutoff revokes, but the cluster's mark does not.
+    pub(crate) fn cut_off_tokens(&self) -> impl Iterator<Item = &str> {
+        let unmarked = self.all::<ApiToken>("").filter(|(_, token)| self.is_mark_known(Mark::Cluster, &token.resets));
+        let revoked =
+            unmarked.filter(|(_, token)| self.is_cut_off(&[Subject::Everybody], &token.cutoffs, token.created));
+        revoked.map(|(id, _)| &**id)
     }
 }

@@ -7,8 +7,11 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_text;
-use super::{AppProtocol, CellId, Client, Collection, KnownCutoffs, KnownWrites, Member, Sub, Subject, View, status};
-use crate::config::{MAX_ID_BYTES, MAX_STAY_TTL};
+use super::{
+    AppProtocol, CellId, Client, Collection, CredentialKind, KnownWrites, Mark, Member, Rejection, Requirements,
+    Revocable, Sub, Subject, Validity, View, enforce, status,
+};
+use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
@@ -110,21 +113,38 @@ impl Client {
     }
 }
 
-fn subjects<'a>(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
-    [Subject::Everybody, Subject::Client(client), Subject::User(user), Subject::Access { user, client }]
+/// A password with its user's key.
+impl Revocable for (&str, &AppPassword) {
+    const KIND: CredentialKind = CredentialKind::AppPassword;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (user, AppPassword { sub, client, marks, created, expires, .. }) = *self;
+        let recorded = [
+            (Mark::Cluster, &marks.cluster),
+            (Mark::AppPasswords(user), &marks.user),
+            (Mark::Access { user, client }, &marks.access),
+            (Mark::UserStatus(user), &marks.user_status),
+            (Mark::App(client), &marks.app_status),
+        ];
+        let by_marks = recorded.into_iter().try_for_each(|(mark, known)| require.mark(mark, known));
+        let by_cutoffs = require.recent_cutoffs(&Subject::of_access(user, client), &marks.cutoffs, *created);
+        let by_both = enforce(Mutant::AppPasswordIgnoresMarks, by_marks).and(by_cutoffs);
+        enforce(Mutant::AppPasswordOutlivesRevocation, by_both)?;
+        require.user(user, *sub)?;
+        enforce(Mutant::AppPasswordNeverExpires, expires.map_or(Ok(()), |expires| require.unexpired(expires)))
+    }
 }
 
 impl View {
     /// The revocations that a new password of this user for this app records.
     pub fn revocation_marks(&self, user: &str, client: &str) -> RevocationMarks {
-        let known = |collection, id: &str| KnownWrites::of(self.live_writes(collection, id));
         RevocationMarks {
-            cluster: self.token_resets(),
-            user: known(status::APP_PASSWORDS, user),
-            access: known(status::APP_PASSWORDS, &AppPassword::cell_id(user, client)),
-            user_status: known(status::USERS, user),
-            app_status: known(status::CLIENTS, client),
-            cutoffs: self.cutoffs(&subjects(user, client)).to_text(),
+            cluster: self.known_writes(Mark::Cluster),
+            user: self.known_writes(Mark::AppPasswords(user)),
+            access: self.known_writes(Mark::Access { user, client }),
+            user_status: self.known_writes(Mark::UserStatus(user)),
+            app_status: self.known_writes(Mark::App(client)),
+            cutoffs: self.cutoffs(&Subject::of_access(user, client)).to_text(),
         }
     }
 
@@ -151,30 +171,16 @@ impl View {
 
     /// Whether a password under this login name is revoked.
     pub fn is_app_password_revoked(&self, user: &str, password: &AppPassword) -> bool {
-        let AppPassword { sub, client, marks, .. } = password;
-        let knows = |known: &KnownWrites, collection, id: &str| known.include(self.live_writes(collection, id));
-        let knows_all_marks = self.knows_token_resets(&marks.cluster)
-            && knows(&marks.user, status::APP_PASSWORDS, user)
-            && knows(&marks.access, status::APP_PASSWORDS, &AppPassword::cell_id(user, client))
-            && knows(&marks.user_status, status::USERS, user)
-            && knows(&marks.app_status, status::CLIENTS, client);
-        let is_revoked =
-            !knows_all_marks && !mutants::on(Mutant::AppPasswordIgnoresMarks) || self.is_cut_off(user, password);
-        is_revoked && !mutants::on(Mutant::AppPasswordOutlivesRevocation)
-            || self.user(user).is_none_or(|owner| owner.sub != *sub || owner.is_disabled)
+        !matches!(self.recorded_validity(&(user, password), self.read.wall), Ok(()) | Err(Rejection::Expired))
     }
 
     /// The cells of the passwords that a cutoff revokes. They must be removed before that cutoff expires.
     pub fn cut_off_app_passwords(&self) -> impl Iterator<Item = CellId> {
         let all = self.all::<AppPassword>("");
-        let revoked = all.filter(|(id, password)| self.is_cut_off(AppPassword::user_of(id), password));
+        let revoked = all.filter(|(id, password)| {
+            let subjects = Subject::of_access(AppPassword::user_of(id), &password.client);
+            self.is_cut_off(&subjects, &password.marks.cutoffs, password.created)
+        });
         revoked.map(|(id, _)| CellId::of::<AppPassword>(id.clone()))
-    }
-
-    fn is_cut_off(&self, user: &str, password: &AppPassword) -> bool {
-        let known = KnownCutoffs::parse(&password.marks.cutoffs).unwrap_or_default();
-        let subjects = subjects(user, &password.client);
-        // A much older cutoff may have expired already on the node that created the password.
-        self.voids(&subjects, &known) && self.has_cutoff_after(&subjects, password.created.before(MAX_STAY_TTL))
     }
 }

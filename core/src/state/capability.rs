@@ -61,6 +61,9 @@ impl Capability {
     /// The node serves the URLs of Keycloak realms, and gives their apps Keycloak's issuer and token format.
     pub const KEYCLOAK: Capability = Capability(21);
 
+    /// The node records sign-ins through upstream providers, and enforces the policy `suspend_app_passwords`.
+    pub const APP_PASSWORD_SUSPENSION: Capability = Capability(23);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -73,6 +76,7 @@ impl Capability {
         Self::USER_INVITATIONS,
         Self::FORWARD_AUTH,
         Self::APP_PASSWORDS,
+        Self::APP_PASSWORD_SUSPENSION,
         Self::LDAP,
         Self::SAML,
         Self::MCP,

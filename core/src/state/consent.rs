@@ -6,7 +6,9 @@ use minicbor::{Decode, Encode};
 
 use super::text::{MAX_URI_BYTES, check_text, check_texts};
 use super::user::Sub;
-use super::{Client, Collection, KnownCutoffs, Member, Subject, View};
+use super::{
+    Collection, CredentialKind, KnownWrites, Mark, Member, Requirements, Revocable, Subject, Validity, View, enforce,
+};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
@@ -42,6 +44,9 @@ pub struct Consent {
     /// Who gave it.
     #[n(6)]
     pub sub: Option<Sub>,
+    /// The known writes of the permanent marks, for the same subjects as `known`. Older builds omit them.
+    #[n(7)]
+    pub marks: Option<Vec<KnownWrites>>,
     /// The name to list for an MCP client, which has no stored profile.
     #[n(90)]
     pub client_name: Option<String>,
@@ -65,7 +70,7 @@ impl Consent {
 
     /// The subjects whose cutoffs end a consent, in the order of `known`.
     pub fn subjects<'a>(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
-        [Subject::Everybody, Subject::Client(client), Subject::User(user), Subject::Access { user, client }]
+        Subject::of_access(user, client)
     }
 
     /// Returns true if everything that this request asks for was allowed before.
@@ -91,17 +96,40 @@ impl Consent {
     }
 }
 
+/// A consent with its user's key and its client.
+impl Revocable for (&str, &str, &Consent) {
+    const KIND: CredentialKind = CredentialKind::Consent;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (user, client, consent) = *self;
+        let marks = Mark::of_access(user, client);
+        let by_marks = match &consent.marks {
+            Some(known) => require.marks(&marks, known),
+            None => require.no_mark_since(&marks, consent.given),
+        };
+        enforce(Mutant::ConsentRevocationExpires, by_marks)?;
+        require.cutoffs_in(&Subject::of_access(user, client), &consent.known)?;
+        require.app_older_than(client, consent.given)
+    }
+}
+
 impl View {
     /// What a user allowed a client, unless the consent has ended.
     pub fn consent(&self, user: &str, client: &str) -> Option<&Consent> {
         let consent = self.of_user::<Consent>(user, &Consent::id(user, client))?;
-        let known = KnownCutoffs::parse(&consent.known)?;
-        // The client may have been deleted, and another one created with the same id. There is a cutoff for that too,
-        // but it is forgotten after a while.
-        let is_for_former = |now: &Client| now.creation.is_some() && consent.given < now.created;
-        let is_void = self.voids(&Consent::subjects(user, client), &known)
-            || self.get::<Client>(client).is_some_and(is_for_former);
-        (!is_void || mutants::on(Mutant::ConsentOutlivesCutoff)).then_some(consent)
+        let validity = self.recorded_validity(&(user, client, consent), self.read.wall);
+        enforce(Mutant::ConsentOutlivesCutoff, validity).ok().map(|()| consent)
+    }
+
+    /// The IDs of the consents that a cutoff revokes.
+    pub(crate) fn cut_off_consents(&self) -> impl Iterator<Item = &str> {
+        self.ids(Consent::COLLECTION, "").map(|id| &**id).filter(|id| {
+            let Some((user, client)) = Consent::parse(id) else { return false };
+            let subjects = Subject::of_access(user, client);
+            let is_revoked = |consent: &Consent| self.is_cut_off(&subjects, &consent.known, consent.given);
+            // A decoded value stays in memory, so only consents with a cutoff are read.
+            !self.cutoffs(&subjects).is_empty() && self.of_user(user, id).is_some_and(is_revoked)
+        })
     }
 
     /// All consents of a user by client, including those that have ended.

@@ -7,8 +7,12 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::View;
 use super::entry::{EntryId, EntryKind, Names};
-use crate::crdt::{Hlc, ReplicaId};
+use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::time::Wall;
+
+/// The node ID in the name of a cutoff that the setup of a first factor causes. Every build enforces such a cutoff, but
+/// it never replaces an ordinary one of the same replica, so links can ignore it without missing a revocation.
+pub(crate) const FIRST_FACTOR_AUTHOR: NodeId = NodeId([0; 16]);
 
 /// Whose things a cutoff ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +38,22 @@ pub enum Subject<'a> {
     },
 }
 
-impl Subject<'_> {
+impl<'a> Subject<'a> {
+    /// The subjects whose cutoffs revoke a user's credentials, in the order in which these record them.
+    pub(crate) fn of_user(user: &'a str) -> [Subject<'a>; 2] {
+        [Subject::Everybody, Subject::User(user)]
+    }
+
+    /// Like [`Subject::of_user`], for a user's credentials for one app.
+    pub(crate) fn of_access(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
+        [Subject::Everybody, Subject::Client(client), Subject::User(user), Subject::Access { user, client }]
+    }
+
+    /// The subjects that each further app adds to a user's credential.
+    pub(crate) fn of_app(user: &'a str, client: &'a str) -> [Subject<'a>; 2] {
+        [Subject::Client(client), Subject::Access { user, client }]
+    }
+
     /// The entry that holds the subject's cutoffs.
     pub fn entry(self) -> EntryId {
         let (tag, name, more) = match self {
@@ -114,8 +133,10 @@ impl View {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let [everybody, of_user] = [0, 1].map(|place| known.0.get(place).cloned().unwrap_or_default());
         let mut of_user = of_user;
-        if let Some(names) = self.names(Subject::User(user)).filter(|names| names.0.get(own) > 0) {
-            of_user.0.raise(own, names.0.get(own));
+        let names = self.names(Subject::User(user)).unwrap_or_default();
+        let authors = [own, ReplicaId { node: FIRST_FACTOR_AUTHOR, ..own }];
+        for (author, number) in names.0.iter().filter(|(author, _)| authors.contains(author)) {
+            of_user.0.raise(author, number);
         }
         KnownCutoffs(vec![everybody, of_user])
     }

@@ -3,10 +3,12 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_text;
-use super::{Collection, Credential, KnownCutoffs, Member, Sub, Subject, View};
+use super::{
+    Collection, Credential, CredentialKind, Member, Requirements, Revocable, Sub, Subject, Validity, View, enforce,
+};
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
+use crate::mutants::Mutant;
 use crate::time::Wall;
 
 /// An address that awaits confirmation, stored under the user's key. Only the latest request is stored, so it
@@ -64,16 +66,26 @@ impl Member for EmailChange {
     }
 }
 
+/// A request with its user's key.
+impl Revocable for (&str, &EmailChange) {
+    const KIND: CredentialKind = CredentialKind::EmailLink;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (user, change) = *self;
+        require.unexpired(change.expires)?;
+        enforce(Mutant::EmailLinkOutlivesCutoff, require.cutoffs_in(&EmailChange::subjects(user), &change.known))?;
+        require.user(user, change.sub)
+    }
+}
+
 impl View {
     /// The user's pending email change, if it can still be confirmed.
     pub fn pending_email(&self, name: &str, now: Wall) -> Option<&EmailChange> {
-        let user = self.user(name).filter(|user| !user.is_disabled)?;
+        let user = self.user(name)?;
         let pending = self.of_user::<EmailChange>(name, name)?;
-        let is_cut_off = self.voids(&EmailChange::subjects(name), &KnownCutoffs::parse(&pending.known)?)
-            && !mutants::on(Mutant::EmailLinkOutlivesCutoff);
         // A first address is set without a cutoff, and older builds never write one.
         let is_superseded = user.profile.email != pending.former;
-        (!is_cut_off && !is_superseded && !self.has_expired(pending.expires, now)).then_some(pending)
+        (!is_superseded && self.recorded_validity(&(name, pending), now).is_ok()).then_some(pending)
     }
 
     /// The source that manages a user's profile; `None` if the user may edit it.

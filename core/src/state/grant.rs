@@ -1,8 +1,8 @@
 //! Grants: what a user allowed a client, from the authorization code on. Nodes store only which redemption used the code of a grant. If
 //! a code is redeemed twice, it was stolen, so the grant and all of its tokens are revoked.
 
-use super::View;
 use super::entry::{EntryId, EntryKind, EntryValue};
+use super::{CredentialKind, Requirements, Revocable, Validity, View};
 use crate::mutants::{self, Mutant};
 
 /// The name of a grant.
@@ -50,6 +50,14 @@ impl GrantId {
 /// Of two redemptions neither counts.
 pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
     if one == other { one.clone() } else { GrantId::over() }
+}
+
+impl Revocable for GrantId {
+    const KIND: CredentialKind = CredentialKind::Grant;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        require.grant(*self)
+    }
 }
 
 impl View {

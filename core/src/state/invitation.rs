@@ -11,7 +11,10 @@ use minicbor::{Decode, Encode};
 use sha2::{Digest, Sha256};
 
 use super::text::{check_name, check_text};
-use super::{Collection, Group, KnownCutoffs, Member, Names, Sub, Subject, TokenStatus, View, status};
+use super::{
+    Collection, CredentialKind, Group, KnownWrites, Mark, Member, Names, Rejection, Requirements, Revocable, Sub,
+    Subject, Validity, View, enforce, status,
+};
 use crate::config::{MAX_INVITATION_GROUPS, MAX_INVITATION_USES};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -171,6 +174,42 @@ impl Member for InvitationUse {
     }
 }
 
+/// An invitation with its ID.
+impl Revocable for (&str, &UserInvitation) {
+    const KIND: CredentialKind = CredentialKind::UserInvitation;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (id, invitation) = *self;
+        enforce(Mutant::InvitationOutlivesRevocation, require.mark(Mark::Invitation(id), &KnownWrites::default()))?;
+        require.unexpired(invitation.expires)?;
+        require.cutoff(Subject::Everybody, &invitation.cutoffs)?;
+        let Some(InvitationCreator { user, sub, cutoffs, role, api_token }) = &invitation.creator else {
+            return Ok(());
+        };
+        require.administrator(user, *sub)?;
+        enforce(Mutant::InvitationOutlivesRole, require.creator_role(user, role))?;
+        enforce(
+            Mutant::InvitationOutlivesDisabling,
+            require.creator_sessions(user, Some(cutoffs), invitation.created),
+        )?;
+        api_token.as_ref().map_or(Ok(()), |id| require.creating_token(id))
+    }
+}
+
+/// The part of an invitation that grants one group.
+struct PresetGroup<'a> {
+    group: &'a str,
+    known: &'a [u8],
+}
+
+impl Revocable for PresetGroup<'_> {
+    const KIND: CredentialKind = CredentialKind::UserInvitation;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        enforce(Mutant::InvitationGrantsRecreatedGroup, require.cutoff(Subject::Group(self.group), self.known))
+    }
+}
+
 impl View {
     /// The invitation with this secret and its ID, whatever its status.
     pub fn find_invitation(&self, secret: &str) -> Option<(String, &UserInvitation)> {
@@ -182,25 +221,12 @@ impl View {
     /// The status of an invitation, according to the changes that this node has received.
     pub fn invitation_status(&self, id: &str, invitation: &UserInvitation, now: Wall) -> InvitationStatus {
         let is_used_up = || self.invitation_use_ids(id).count() >= invitation.max_uses as usize;
-        let is_token_revoked = |creator: &InvitationCreator| {
-            let status = creator.api_token.as_deref().map(|token| self.token_status(token, now));
-            matches!(status, Some(None | Some(TokenStatus::Revoked)))
-        };
-        if self.is_denied(status::INVITATIONS, id) && !mutants::on(Mutant::InvitationOutlivesRevocation) {
-            InvitationStatus::Revoked
-        } else if is_used_up() && !mutants::on(Mutant::InvitationLimitIgnored) {
-            InvitationStatus::UsedUp
-        } else if self.has_expired(invitation.expires, now) {
-            InvitationStatus::Expired
-        } else if self.is_cut_off_since(Subject::Everybody, &invitation.cutoffs)
-            || invitation
-                .creator
-                .as_ref()
-                .is_some_and(|creator| !self.is_still_administrator(creator) || is_token_revoked(creator))
-        {
-            InvitationStatus::Invalidated
-        } else {
-            InvitationStatus::Open
+        match self.recorded_validity(&(id, invitation), now) {
+            Err(Rejection::Revoked) if self.is_denied(status::INVITATIONS, id) => InvitationStatus::Revoked,
+            _ if is_used_up() && !mutants::on(Mutant::InvitationLimitIgnored) => InvitationStatus::UsedUp,
+            Err(Rejection::Expired) => InvitationStatus::Expired,
+            Err(_) => InvitationStatus::Invalidated,
+            Ok(()) => InvitationStatus::Open,
         }
     }
 
@@ -215,8 +241,7 @@ impl View {
     /// created, even if its name is in use again, or if it now grants a role.
     pub fn invitation_groups(&self, invitation: &UserInvitation) -> BTreeSet<String> {
         let is_granted = |(group, known): &(&String, &ByteVec)| {
-            let was_deleted = self.is_cut_off_since(Subject::Group(group), known)
-                && !mutants::on(Mutant::InvitationGrantsRecreatedGroup);
+            let was_deleted = self.recorded_validity(&PresetGroup { group, known }, self.read.wall).is_err();
             self.get::<Group>(group).is_some() && !was_deleted && self.may_preset_group(group)
         };
         invitation.groups.iter().filter(is_granted).map(|(group, _)| group.clone()).collect()
@@ -248,21 +273,5 @@ impl View {
     /// The known cutoffs of a subject, as an invitation stores them.
     pub(crate) fn encoded_cutoffs(&self, subject: Subject<'_>) -> ByteVec {
         self.cutoffs(&[subject]).0.first().map(Names::to_bytes).unwrap_or_default().into()
-    }
-
-    fn is_cut_off_since(&self, subject: Subject<'_>, known: &[u8]) -> bool {
-        self.voids(&[subject], &KnownCutoffs(vec![Names::from_bytes(known).unwrap_or_default()]))
-    }
-
-    /// Whether the creator has been an active administrator without interruption, and their sessions were not revoked.
-    fn is_still_administrator(&self, InvitationCreator { user, sub, cutoffs, role, .. }: &InvitationCreator) -> bool {
-        let role = Names::from_bytes(role).unwrap_or_default();
-        let mut writes = self.membership_writes(user, &self.config.admin_group);
-        let kept_role =
-            writes.any(|dot| role.0.get(dot.replica) == dot.seq) || mutants::on(Mutant::InvitationOutlivesRole);
-        let is_cut_off =
-            self.is_cut_off_since(Subject::User(user), cutoffs) && !mutants::on(Mutant::InvitationOutlivesDisabling);
-        let is_active = self.user(user).is_some_and(|known| known.sub == *sub && !known.is_disabled);
-        is_active && self.is_admin(user) && kept_role && !is_cut_off
     }
 }

@@ -8,14 +8,16 @@ use std::time::Duration;
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Collection, ConflictRule, Member, Membership, ResetCounts, Sub, View};
+use super::{Collection, ConflictRule, Member, Membership, Origin, ResetCounts, Sub, View};
 use crate::config::{Policies, TwoFactorScope};
-use crate::crdt::Cell;
+use crate::crdt::{Cell, earliest};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
+/// The version of the default policies of a new cluster. Version 1 turns on `suspend_app_passwords`.
+const DEFAULTS_VERSION: u32 = 1;
 const EVERYONE: &str = "everyone";
 const ADMINISTRATORS: &str = "administrators";
 const GROUP_PREFIX: &str = "group:";
@@ -23,7 +25,13 @@ const GROUP_PREFIX: &str = "group:";
 /// Stands for a value that this build cannot read. An operator can replace it.
 static UNREADABLE: LazyLock<ClusterPolicies> = LazyLock::new(|| {
     let two_factor = TwoFactorScope::Everyone;
-    let policies = Policies { two_factor, two_factor_grace_days: 0, check_passwords: true, ..Policies::LAXEST };
+    let policies = Policies {
+        two_factor,
+        two_factor_grace_days: 0,
+        check_passwords: true,
+        suspend_app_passwords: Some(true),
+        ..Policies::LAXEST
+    };
     ClusterPolicies { policies, since: BTreeMap::new(), author: None }
 });
 
@@ -161,8 +169,33 @@ impl View {
 
     /// The replicated policies alone. Concurrent values are combined.
     pub fn cluster_policies(&self) -> Policies {
-        let all = self.stored_policies().map(|stored| stored.policies.clone());
-        all.reduce(|one, other| one.stricter(&other)).unwrap_or_default()
+        let all = self.stored_policies().map(|stored| self.with_defaults(stored.policies.clone()));
+        all.reduce(|one, other| one.stricter(&other)).unwrap_or_else(|| self.default_policies())
+    }
+
+    /// The policies that apply unless an administrator sets others. A cluster keeps the defaults of the version that
+    /// created it. They are not stored as policies, because that would exclude older builds.
+    pub fn default_policies(&self) -> Policies {
+        self.with_defaults(Policies::default())
+    }
+
+    /// Fills in the keys whose default depends on the cluster.
+    pub(crate) fn with_defaults(&self, mut policies: Policies) -> Policies {
+        policies.suspend_app_passwords.get_or_insert_with(|| self.defaults_version() >= 1);
+        policies
+    }
+
+    /// The value of [`Origin::policy_defaults`] for users who are imported now.
+    pub(crate) fn defaults_for_first_users(&self) -> Option<u32> {
+        let is_empty = |collection| self.ids(collection, "").next().is_none();
+        (is_empty(Origin::COLLECTION) && is_empty(Sub::COLLECTION)).then_some(DEFAULTS_VERSION)
+    }
+
+    /// The earliest import decides, because a new node may import its users before it is introduced to a cluster.
+    fn defaults_version(&self) -> u32 {
+        let cells = self.ids(Origin::COLLECTION, "").filter_map(|id| self.cell(Origin::COLLECTION, id));
+        let first = earliest(cells.flat_map(Cell::siblings), self.latest_stamp());
+        first.and_then(|first| first.value.read::<Origin>()?.policy_defaults).unwrap_or(0)
     }
 
     /// The stored values: none by default, and several after concurrent changes.

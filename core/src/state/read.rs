@@ -55,6 +55,10 @@ impl View {
         self.cells.find(&CellName(collection, id))
     }
 
+    pub(super) fn live_writes(&self, collection: Collection, id: &str) -> impl Iterator<Item = Dot> + use<'_> {
+        self.cell(collection, id).into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot)
+    }
+
     /// The winning value of a cell, without decoding it.
     pub fn value(&self, collection: Collection, id: &str) -> Option<&Value> {
         Some(latest(self.cell(collection, id)?.siblings(), self.latest_stamp())?.value)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use super::entry::{EntryId, EntryKind, EntryValue};
-use super::{KnownCutoffs, Sub, Subject, View};
+use super::{CredentialKind, Requirements, Revocable, Sub, Subject, Validity, View};
 use crate::codec;
 
 /// The most clients of one session that get a logout token. At any further client a person is signed out when that
@@ -66,6 +66,18 @@ pub(super) fn join(one: &EntryValue, other: &EntryValue) -> EntryValue {
     joined.write()
 }
 
+/// A session's ID with its record. Apps are not notified of an expiry, so that is no dependency here.
+impl Revocable for ([u8; 16], &SessionClients) {
+    const KIND: CredentialKind = CredentialKind::Session;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (sid, SessionClients { user, sub, known, .. }) = *self;
+        require.not_revoked(EntryId::session(sid))?;
+        require.cutoffs_in(&Subject::of_user(user), known)?;
+        require.user(user, Sub(*sub))
+    }
+}
+
 impl View {
     /// The apps of a session.
     pub fn session_clients(&self, sid: [u8; 16]) -> Option<SessionClients> {
@@ -82,13 +94,7 @@ impl View {
 
     /// Whether a session has ended, and some app has not received its logout token yet.
     pub fn is_to_be_told(&self, sid: [u8; 16], clients: &SessionClients) -> bool {
-        let known = KnownCutoffs::parse(&clients.known).unwrap_or_default();
-        let is_out = || self.user(&clients.user).is_none_or(|user| user.is_disabled || user.sub != Sub(clients.sub));
-        let is_over = || {
-            self.entries.contains(&EntryId::session(sid))
-                || self.voids(&[Subject::Everybody, Subject::User(&clients.user)], &known)
-                || is_out()
-        };
+        let is_over = || self.recorded_validity(&(sid, clients), self.read.wall).is_err();
         clients.apps.values().any(|is_told| !is_told) && is_over()
     }
 }

@@ -13,7 +13,7 @@ pub const SAML_CERTIFICATES: Collection = Collection(58);
 pub const USERS: Collection = Collection(11);
 /// Denials of API tokens, which were revoked. They are never lifted.
 pub const API_TOKENS: Collection = Collection(39);
-/// Permanent marks, each of whose writes revokes the existing app passwords of a user.
+/// Permanent marks, each of whose writes revokes a user's existing app passwords or other long-lived credentials.
 pub const APP_PASSWORDS: Collection = Collection(50);
 /// Denials of reusable invitations, which were revoked.
 pub const INVITATIONS: Collection = Collection(46);

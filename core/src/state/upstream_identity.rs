@@ -102,6 +102,11 @@ impl UpstreamIdentity {
         format!("{BETWEEN}source{BETWEEN}{account}")
     }
 
+    /// The ID of the cell whose `added` is the time of a recent sign-in with an account.
+    pub(crate) fn sign_in_id(account: &str) -> String {
+        format!("{BETWEEN}sign-in{BETWEEN}{account}")
+    }
+
     /// The id of the cell that records that a recheck revoked the access of a directory account's owner.
     pub fn revocation_id(account: &str) -> String {
         format!("{BETWEEN}revoked{BETWEEN}{account}")
@@ -158,6 +163,12 @@ impl View {
     /// The concurrent values that record an account as the source of this user's profile.
     pub(crate) fn source_records(&self, account: &str, user: &str, sub: Sub) -> Vec<&UpstreamIdentity> {
         self.records_of(&UpstreamIdentity::source_id(account), user, sub)
+    }
+
+    /// The latest recorded sign-in of an account's owner with that account.
+    pub(crate) fn last_provider_sign_in(&self, account: &str, owner: &UpstreamIdentity) -> Option<Wall> {
+        let records = self.records_of(&UpstreamIdentity::sign_in_id(account), &owner.user, owner.sub);
+        records.into_iter().map(|record| record.added).max()
     }
 
     /// The concurrent values of a cell that belong to this user, and not to a former owner of the account.

@@ -192,7 +192,12 @@ impl Credential {
 /// them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
-pub struct Origin {}
+pub struct Origin {
+    /// For the first users of a cluster, the version of the default policies with which it was created. Older builds
+    /// omit it.
+    #[n(0)]
+    pub policy_defaults: Option<u32>,
+}
 
 impl Member for Profile {
     const COLLECTION: Collection = Collection(8);

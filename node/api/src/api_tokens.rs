@@ -15,6 +15,9 @@ pub struct ApiTokenInfo {
     pub name: String,
     /// The owner's username.
     pub owner: String,
+    /// The administrator who created the token for its owner. Disabling or deleting this user also revokes the token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creator: Option<String>,
     /// The token's role. The owner's current role limits it further.
     #[schemars(extend("enum" = ["admin", "help-desk", "read-only"]))]
     pub role: String,

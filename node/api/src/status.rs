@@ -17,7 +17,8 @@ pub struct ClusterStatus {
     pub issuer: Option<String>,
     /// The nodes.
     pub nodes: Vec<NodeStatus>,
-    /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict` or `settings_unsupported`.
+    /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict`, `settings_unsupported` or
+    /// `policy_recommended`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,
     /// The first 100 names that were given to two users or two groups concurrently.

@@ -89,6 +89,8 @@ pub(super) enum Tie {
     Everything,
     /// All sessions of the person, and the codes and tokens that came from them.
     Sessions(Who),
+    /// The links that the user created. They end with the sessions, except at the setup of a first factor.
+    CreatedLinks(Who),
     Account(Who),
     Password(Who),
     Address(Who),
@@ -206,6 +208,14 @@ impl Ledger {
     }
 
     pub(super) fn end(&mut self, tie: Tie, why: &'static str) {
+        self.end_only(tie, why);
+        if let Tie::Sessions(who) = tie {
+            self.end_only(Tie::CreatedLinks(who), why);
+        }
+    }
+
+    /// Like [`Ledger::end`], without the dependencies that normally end together with this one.
+    pub(super) fn end_only(&mut self, tie: Tie, why: &'static str) {
         for credential in self.credentials.iter_mut().filter(|credential| credential.ties.contains(&tie)) {
             credential.ended.get_or_insert((self.errands, why));
         }

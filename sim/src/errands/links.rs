@@ -20,7 +20,7 @@ impl Ledger {
     /// What ends the links that this user creates now: the revocation of their sessions, and the loss of their role.
     pub(super) fn ties_of_creator(&self, creator: Who) -> Vec<Tie> {
         let is_admin = self.people.get(&creator).is_some_and(|account| account.groups.contains(ADMINS));
-        vec![Tie::Sessions(creator), Tie::Membership(creator, if is_admin { ADMINS } else { HELPERS })]
+        vec![Tie::CreatedLinks(creator), Tie::Membership(creator, if is_admin { ADMINS } else { HELPERS })]
     }
 }
 

@@ -151,7 +151,10 @@ impl Caller {
         let late = self.probe().later(6 * MINUTE_S);
         ensure!(late.ask(change()).is_err(), "{} is still allowed six minutes after sign-in", Q::NAME);
         let answer = self.ask(change()).await?;
-        self.ledger.end(Tie::Sessions(self.who), "the user changed their sign-in methods");
+        let is_first_factor = Q::NAME == <symbolon_core::login::NewAuthenticator as Question>::NAME
+            && self.account().authenticator.is_none();
+        let end = if is_first_factor { Ledger::end_only } else { Ledger::end };
+        end(&mut self.ledger, Tie::Sessions(self.who), "the user changed their sign-in methods");
         ensure!(
             self.probe().ask(change()).is_err(),
             "{} is still allowed in a session that it should have ended",

@@ -9,6 +9,7 @@ mod docs;
 mod imports;
 mod limits;
 mod purity;
+mod revocation;
 mod shape;
 mod source;
 

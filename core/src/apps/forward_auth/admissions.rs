@@ -6,7 +6,7 @@ use std::sync::{PoisonError, RwLock};
 
 use super::identity::RemoteUser;
 use crate::ask::Context;
-use crate::state::SiteOrigin;
+use crate::state::{CredentialKind, Requirements, Revocable, SiteOrigin, Validity};
 use crate::time::Wall;
 
 /// The most cached cookies. Further ones are validated at every check.
@@ -29,11 +29,24 @@ impl AdmissionKey {
     }
 }
 
+/// A cookie whose other dependencies were checked against the same view.
+struct CachedCookie {
+    expires: Wall,
+}
+
+impl Revocable for CachedCookie {
+    const KIND: CredentialKind = CredentialKind::SiteCookie;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        require.unexpired(self.expires)
+    }
+}
+
 impl Admissions {
     pub(super) fn get(&self, on: &Context<'_>, key: &AdmissionKey) -> Option<RemoteUser> {
         let cookies = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let (user, expires) = cookies.get(key)?;
-        (!on.state.has_expired(*expires, on.now.wall)).then(|| user.clone())
+        on.state.check(&CachedCookie { expires: *expires }, on.now.wall).ok().map(|()| user.clone())
     }
 
     pub(super) fn insert(&self, key: AdmissionKey, user: &RemoteUser, expires: Wall) {

@@ -165,6 +165,7 @@ pub fn check<'a>(
     match by_cookie(on, admissions, (app, client), &site, request) {
         Ok(user) => Outcome::answer(Verdict::Session(user)),
         Err(stop) => stop.outcome(|fault| match fault {
+            SiteSessionFault::Unavailable => Verdict::Refused(CheckResult::Unavailable),
             // The issuer explains a denial, and records it.
             _ if request.is_navigation() => {
                 let (cookie, state) = cookies::begin(on, request, &site);
@@ -214,10 +215,8 @@ pub(super) fn by_cookie(
     if let Some(user) = admissions.get(on, &key) {
         return Ok(user);
     }
-    let opened = SiteSession::open(on, SiteBinding { app, site, state: None }, cookie)?;
-    opened.may_use(on, app)?;
+    let opened = SiteSession::admit(on, SiteBinding { app, site, state: None }, cookie)?;
     let user = RemoteUser::of(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
-    opened.check_access(on.state, app)?;
     admissions.insert(key, &user, opened.session.expires);
     Ok(user)
 }

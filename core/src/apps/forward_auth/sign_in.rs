@@ -79,11 +79,7 @@ impl Decision for Callback {
         let mut cookies: Vec<SiteCookie> = pending.map(|pending| pending.deletion).into_iter().collect();
 
         let binding = SiteBinding { app, site: &site, state: Some(state) };
-        let redeemed = (!cookies.is_empty()).then(|| {
-            let admitted = SiteSession::open(on, binding, code.as_bytes())?;
-            admitted.may_use(on, app)?;
-            admitted.check_access(on.state, app).map(|()| admitted)
-        });
+        let redeemed = (!cookies.is_empty()).then(|| SiteSession::admit(on, binding, code.as_bytes()));
         let admitted = match redeemed {
             Some(Ok(admitted)) => admitted,
             Some(Err(Stop::Missing(wanted, _))) if !on.known.is_nowhere(&wanted) => {
@@ -151,12 +147,9 @@ impl Decision for SignOutAtSite {
         let site = current_site(on, &request)?;
         let cookie = cookies::session(&request, &site).filter(|_| request.is_deliberate(&site));
         let opened = cookie.zip(on.state.app_at_site(&site).ok()).and_then(|(cookie, app)| {
-            SiteSession::open(on, SiteBinding { app, site: &site, state: None }, cookie).ok()
+            SiteSession::for_sign_out(on, SiteBinding { app, site: &site, state: None }, cookie)
         });
         let deletion = SiteCookie::session(&site, String::new(), Some(0));
-        Ok((
-            opened.map_or(SiteSignOut::Confirm, |opened| SiteSignOut::End(Box::new(opened.session), deletion)),
-            Vec::new(),
-        ))
+        Ok((opened.map_or(SiteSignOut::Confirm, |session| SiteSignOut::End(Box::new(session), deletion)), Vec::new()))
     }
 }

@@ -14,7 +14,10 @@ use crate::login::{AppPasswordDenial, LogIn, LoggedIn, LoginFault, Passed, is_ap
 use crate::mutants::{self, Mutant};
 use crate::oauth::secret_matches;
 use crate::state::name::form;
-use crate::state::{AppProtocol, Client, DataKey, DenialReason, KnownCutoffs, Namespace, Sub, Subject, View};
+use crate::state::{
+    AppProtocol, Client, CredentialKind, DataKey, DenialReason, KnownCutoffs, KnownWrites, Mark, Namespace,
+    Rejection, Requirements, Revocable, Sub, Subject, Validity, View,
+};
 use crate::time::Wall;
 
 /// Checks the password of a bind. [`ConfirmBind`] must follow, on a view that has this decision's changes: a directory
@@ -54,6 +57,7 @@ enum Proof {
         user: Arc<str>,
         sub: Sub,
         cutoffs: KnownCutoffs,
+        marks: Vec<KnownWrites>,
     },
 }
 
@@ -116,8 +120,9 @@ impl Bind {
                 return Err(missing(on, DataKey::User(user.to_string()), BindFault::NeedsAppPassword));
             }
         };
-        let cutoffs = on.state.cutoffs(&subjects(&user, app));
-        Ok((Proof::AccountPassword { user, sub, cutoffs }, changes))
+        let cutoffs = on.state.cutoffs(&Subject::of_access(&user, app));
+        let marks = on.state.known_marks(&Mark::of_access(&user, app));
+        Ok((Proof::AccountPassword { user, sub, cutoffs, marks }, changes))
     }
 }
 
@@ -176,9 +181,22 @@ impl Decision for ConfirmBind {
         let UnconfirmedBinding(binding) = &self.0;
         match (binding.check(on.state, on.now.wall), binding.user()) {
             (Ok(_), _) => Ok((binding.clone(), Vec::new())),
+            (Err(BindFault::Unavailable), _) => Err(BindFault::Unavailable.into()),
             (Err(fault), Some(user)) => Err(Stop::Missing(on.state.newer_use(user, &binding.app), fault)),
             (Err(fault), None) => Err(fault.into()),
         }
+    }
+}
+
+impl Revocable for Binding {
+    const KIND: CredentialKind = CredentialKind::LdapBinding;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        // The other proofs are presented again for each operation.
+        let Proof::AccountPassword { user, sub, cutoffs, marks } = &self.proof else { return Ok(()) };
+        require.marks(&Mark::of_access(user, &self.app), marks)?;
+        require.cutoffs(&Subject::of_access(user, &self.app), cutoffs)?;
+        require.user(user, *sub)
     }
 }
 
@@ -208,7 +226,10 @@ impl Binding {
     pub fn recheck<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, LdapResult> {
         let unchecked = || view.get::<Client>(&self.app).filter(|_| mutants::on(Mutant::LdapBindingUnchecked));
         let ended = ResultCode::InsufficientAccessRights.with("the credentials are no longer valid: bind again");
-        let client = self.check(view, now).ok().or_else(unchecked).ok_or(ended)?;
+        let client = match self.check(view, now) {
+            Err(BindFault::Unavailable) => return Err(LdapResult::UNAVAILABLE),
+            checked => checked.ok().or_else(unchecked).ok_or(ended)?,
+        };
         // An app that synchronizes would take an empty list for the deletion of all its users.
         for rule in view.app_rules(&self.app) {
             if rule.ok_or(LdapResult::UNAVAILABLE)?.groups.as_ref().is_some_and(|groups| groups.is_empty()) {
@@ -219,6 +240,10 @@ impl Binding {
     }
 
     fn check<'a>(&self, view: &'a View, now: Wall) -> Result<&'a Client, BindFault> {
+        view.check(self, now).map_err(|rejection| match rejection {
+            Rejection::Unavailable => BindFault::Unavailable,
+            _ => BindFault::Login(LoginFault::TooLate),
+        })?;
         let app = self.app.as_str();
         let client = view.app_using(AppProtocol::Ldap, app).filter(|client| client.creation == self.creation);
         let client = client.ok_or(BindFault::UnknownName)?;
@@ -228,10 +253,7 @@ impl Binding {
             Proof::AppPassword { user, password } => {
                 view.check_app_password(app, user, password, now).map_err(BindFault::AppPassword)?;
             }
-            Proof::AccountPassword { user, sub, cutoffs } => {
-                if view.get::<Sub>(user) != Some(sub) || view.voids(&subjects(user, app), cutoffs) {
-                    return Err(BindFault::Login(LoginFault::TooLate));
-                }
+            Proof::AccountPassword { user, .. } => {
                 if !mutants::on(Mutant::LdapBindSkipsRule) {
                     view.may_use_after(user, app, false).map_err(|reason| BindFault::Denied(user.clone(), reason))?;
                 }
@@ -252,10 +274,6 @@ impl Binding {
 /// the name belongs to the one who has it in normalized form, or else to none of them.
 pub(super) fn named_user(view: &View, client: &Client, name: &str) -> Option<Arc<str>> {
     view.find_named(name).filter(|key| form(view.name_for_app(Some(client), Namespace::Users, key)) == name)
-}
-
-fn subjects<'a>(user: &'a str, client: &'a str) -> [Subject<'a>; 4] {
-    [Subject::Everybody, Subject::Client(client), Subject::User(user), Subject::Access { user, client }]
 }
 
 fn missing(on: &Context<'_>, key: DataKey, fault: BindFault) -> Stop<BindFault> {

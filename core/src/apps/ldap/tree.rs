@@ -101,6 +101,9 @@ impl<'a> Tree<'a> {
         if !is_assigned || self.only_user().is_some_and(|only| *only != key) {
             return None;
         }
+        if view.has_ended_in_directory(&key) && !mutants::on(Mutant::LdapListsEndedAccounts) {
+            return None;
+        }
         let name = view.name_for_app(Some(client), Namespace::Users, &key);
         let normalized = form(name);
         if normalized != name && named_user(view, client, &normalized)? != key {

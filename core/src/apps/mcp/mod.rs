@@ -1,10 +1,10 @@
 //! MCP servers, which are registered as protected resources. Their clients' requests are decided in `oauth`.
 
-use crate::ask::{Change, Context, Refusal};
+use crate::ask::{Change, Context, Refusal, Revocation};
 use crate::config::{MAX_MCP_CLIENT_ENTRIES, MAX_MCP_RESOURCE_BYTES, MAX_MCP_SCOPE_BYTES, MAX_MCP_SERVERS};
 use crate::oauth::is_reserved_scope;
 use crate::state::text::{check_address, check_redirect_uri};
-use crate::state::{Client, McpServerMark, Subject, View, canonical_mcp_resource};
+use crate::state::{Client, McpServerMark, View, canonical_mcp_resource};
 
 /// The JSON names of this protocol's profile fields, including any OAuth fields that it also uses.
 pub(super) const FIELDS: &[&str] =
@@ -39,7 +39,7 @@ pub(super) fn prepare(
     };
     keep_concurrent_limits(view, id, &mut client, known);
     // Without the cutoff, the grants for the former URL would work again if it were restored.
-    Ok((client, Vec::from_iter(is_new_url.then(|| Change::cut_off(Subject::Client(id))))))
+    Ok((client, if is_new_url { Change::revoke(Revocation::App(id), view) } else { Vec::new() }))
 }
 
 /// The further changes when an app is deleted.

@@ -6,7 +6,7 @@ use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::{Letters, is_app_password};
-use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Stop};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop};
 use crate::config::MAX_APP_PASSWORDS;
 use crate::fault::Invalid;
 use crate::login::{AccountFault, LoginFault, Session};
@@ -186,7 +186,10 @@ impl Decision for RevokeAppPasswords {
         }
         let Some(id) = &self.id else {
             let removals = state.stored_app_passwords(user).map(|(id, _)| removal(user, id));
-            return Ok(((), Change::end_app_passwords(user, None, state).into_iter().chain(removals).collect()));
+            return Ok((
+                (),
+                Change::revoke(Revocation::AppPasswords(user), state).into_iter().chain(removals).collect(),
+            ));
         };
         // The text may be the password itself, which must not reach the audit log.
         if id.len() != ID_CHARS || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {

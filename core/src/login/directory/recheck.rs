@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 
 use super::{DirectoryStatus, standing};
-use crate::ask::{Attested, Change, Context, Known, Outcome, Question, Worked};
+use crate::ask::{Attested, Change, Context, Known, Outcome, Question, Revocation, Worked};
 use crate::config::Upstream;
 use crate::login::upstream::Vouched;
 use crate::mutants::{self, Mutant};
@@ -339,8 +339,8 @@ impl<'a> Account<'a> {
             return (false, changes);
         }
         if !mutants::on(Mutant::RemovedUserKeepsAccess) {
-            changes.extend(Change::end_all_of(&self.user.name, self.state));
-            changes.extend(Change::end_api_tokens_of(&self.user.name, self.state, now));
+            changes.extend(Change::revoke(Revocation::User(&self.user.name), self.state));
+            changes.extend(Change::revoke(Revocation::Delegations(&self.user.name, now), self.state));
         }
         let record = UpstreamIdentity {
             user: self.user.name.to_string(),

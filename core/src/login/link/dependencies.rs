@@ -7,8 +7,9 @@ use minicbor::{Decode, Encode};
 use super::{Letter, LinkFault, Maker};
 use crate::ask::Stop;
 use crate::mutants::{self, Mutant};
-use crate::state::{DataKey, KnownCutoffs, Names, Permission, Subject, TokenStatus, View};
-use crate::time::Wall;
+use crate::state::{
+    CredentialKind, DataKey, Names, Permission, Rejection, Requirements, Revocable, Subject, Validity, View, enforce,
+};
 
 /// The state of a link's dependencies when it was created.
 #[derive(Clone, Encode, Decode)]
@@ -41,6 +42,37 @@ impl Dependencies {
     }
 }
 
+impl Revocable for Letter {
+    const KIND: CredentialKind = CredentialKind::Link;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        require.unexpired(self.expires())?;
+        require.cutoffs(&Subject::of_user(&self.user), &self.known())?;
+        require.user(&self.user, self.sub)?;
+        let recorded = self.dependencies.as_ref();
+        if let [Some(mailbox), _] = self.subjects() {
+            let by_mailbox = match recorded {
+                Some(recorded) => require.cutoff(mailbox, &recorded.cutoffs[0]),
+                None => require.no_cutoff_since(&[mailbox], self.made),
+            };
+            enforce(Mutant::LinkOutlivesAddress, by_mailbox)?;
+        }
+        if let Some(id) = self.api_token() {
+            enforce(Mutant::LinkOutlivesApiToken, require.creating_token(id))?;
+        }
+        let Maker::Person { user, sub } = &self.maker else { return Ok(()) };
+        // The link may come from a stolen session.
+        let by_sessions =
+            require.creator_sessions(user, recorded.map(|recorded| &recorded.cutoffs[1][..]), self.made);
+        enforce(Mutant::LinkMakerUnjudged, enforce(Mutant::LinkOutlivesMakerCutoff, by_sessions))?;
+        require.user(user, *sub).map_err(|_| Rejection::CreatorChanged)?;
+        enforce(
+            Mutant::LinkOutlivesRole,
+            recorded.map_or(Ok(()), |recorded| require.creator_role(user, &recorded.role)),
+        )
+    }
+}
+
 impl Letter {
     /// The mailbox and the creator, if the link depends on them.
     fn subjects(&self) -> [Option<Subject<'_>>; 2] {
@@ -52,24 +84,14 @@ impl Letter {
         [is_mailed.then_some(Subject::Mailbox(&self.user)), maker]
     }
 
-    /// Whether the subject at this index of [`Letter::subjects`] was cut off after the link was created.
-    fn is_cut_off(&self, view: &View, index: usize) -> bool {
-        let subject = self.subjects()[index];
-        match &self.dependencies {
-            Some(Dependencies { cutoffs, .. }) => {
-                let known = Names::from_bytes(&cutoffs[index]).unwrap_or_default();
-                view.voids(subject.as_slice(), &KnownCutoffs(vec![known]))
-            }
-            None => view.has_cutoff_after(subject.as_slice(), self.made),
-        }
+    /// The ID of the API token with which the link was created.
+    pub(super) fn api_token(&self) -> Option<&str> {
+        self.dependencies.as_ref()?.api_token.as_deref()
     }
 
     /// Checks that the link could still be mailed to the address to which it was sent.
     pub(super) fn check_mailbox(&self, view: &View) -> Result<(), Stop<LinkFault>> {
         let is_bound = !mutants::on(Mutant::LinkOutlivesAddress);
-        if is_bound && self.is_cut_off(view, 0) {
-            return Err(LinkFault::Void.into());
-        }
         let Some(mailed_to) = &self.mailed_to else { return Ok(()) };
         if view.is_admin(&self.user) && !mutants::on(Mutant::MailedLinkOpensAdministrator) {
             return Err(LinkFault::Void.into());
@@ -89,11 +111,6 @@ impl Letter {
         Ok(())
     }
 
-    /// Whether the creator's sessions were revoked after the link was created. The link may come from a stolen one.
-    pub(super) fn is_maker_cut_off(&self, view: &View) -> bool {
-        self.is_cut_off(view, 1) && !mutants::on(Mutant::LinkOutlivesMakerCutoff)
-    }
-
     /// Makes the link depend on the API token with this ID.
     pub(super) fn with_api_token(mut self, id: Option<&str>) -> Letter {
         if let Some(dependencies) = &mut self.dependencies {
@@ -102,34 +119,17 @@ impl Letter {
         self
     }
 
-    /// Checks that the API token that created the link is not revoked, and could still create it. The token's expiry does
-    /// not end the link, so that a short-lived token can invite users.
-    pub(super) fn check_api_token(&self, view: &View, now: Wall) -> Result<(), Stop<LinkFault>> {
-        let id = self.dependencies.as_ref().and_then(|dependencies| dependencies.api_token.as_deref());
-        let Some(id) = id.filter(|_| !mutants::on(Mutant::LinkOutlivesApiToken)) else { return Ok(()) };
-        let Some(access) = view.token_access(id) else {
-            return Err(Stop::Missing(view.newer(DataKey::ApiToken(id.to_owned())), LinkFault::Void));
-        };
-        let is_revoked = view.token_status(id, now) == Some(TokenStatus::Revoked);
-        if is_revoked || access.check_link_for(view, &self.user).is_err() {
-            Err(LinkFault::Void.into())
-        } else {
-            Ok(())
-        }
+    /// Checks that the API token that created the link still has the rights to create it.
+    pub(super) fn check_api_token(&self, view: &View) -> Result<(), Stop<LinkFault>> {
+        let Some(id) = self.api_token().filter(|_| !mutants::on(Mutant::LinkOutlivesApiToken)) else { return Ok(()) };
+        let is_permitted =
+            view.token_access(id).is_some_and(|access| access.check_link_for(view, &self.user).is_ok());
+        if is_permitted { Ok(()) } else { Err(LinkFault::Void.into()) }
     }
 
     /// Whether the link was created with an API token that has only the help desk's rights.
     pub(super) fn is_from_help_desk_token(&self, view: &View) -> bool {
-        let id = self.dependencies.as_ref().and_then(|dependencies| dependencies.api_token.as_deref());
+        let id = self.api_token();
         id.and_then(|id| view.token_access(id)).is_some_and(|access| access.check(Permission::Change).is_err())
-    }
-
-    /// Whether the creator has had their role without interruption since the link was created.
-    pub(super) fn maker_kept_role(&self, view: &View, maker: &str) -> bool {
-        let Some(Dependencies { role, .. }) = &self.dependencies else { return true };
-        let role = Names::from_bytes(role).unwrap_or_default();
-        let groups = [&view.config.admin_group, &view.config.helper_group];
-        let mut writes = groups.into_iter().flat_map(|group| view.membership_writes(maker, group));
-        writes.any(|dot| role.0.get(dot.replica) == dot.seq) || mutants::on(Mutant::LinkOutlivesRole)
     }
 }

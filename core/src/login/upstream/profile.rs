@@ -5,11 +5,11 @@
 //! verification that an administrator added stays while the source has none of its own.
 
 use super::{Vouched, is_directory};
-use crate::ask::Change;
+use crate::ask::{Change, Revocation};
 use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{Profile, Sub, Subject, UpstreamIdentity, User, View};
+use crate::state::{Profile, Sub, UpstreamIdentity, User, View};
 
 /// An email address as a source provides it.
 #[derive(PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl Vouched {
             changes.extend(edit);
         }
         if withdraws_address && !mutants::on(Mutant::SourceChangeKeepsLinks) {
-            changes.push(Change::cut_off(Subject::Mailbox(name)));
+            changes.extend(Change::revoke(Revocation::Mailbox(name), state));
         }
         if last.iter().any(|last| *last != address) {
             changes.extend(self.record(upstream, name, user.sub, &address).ok());

@@ -11,11 +11,11 @@ use super::pushed::RawParams;
 use super::redirect::{App, Redirect};
 use super::unverified::evictions;
 use super::{Authorization, AuthorizationRequest};
-use crate::ask::{Change, Context, Outcome, Question, Stop};
+use crate::ask::{Change, Context, Outcome, Question, Revocation, Stop};
 use crate::login::{OpenSession, Session};
 use crate::mutants::{self, Mutant};
 use crate::oauth::details;
-use crate::state::{Client, Consent, DataKey, MissingData, Scope, Subject};
+use crate::state::{Client, Consent, DataKey, Mark, MissingData, Scope};
 
 /// What the consent page shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -185,6 +185,7 @@ fn remember(
     let (user, key) = (session.user.as_str(), &*redirect.key);
     let mut consent = Consent {
         known: on.state.cutoffs(&Consent::subjects(user, key)).to_text(),
+        marks: Some(on.state.known_marks(&Mark::of_access(user, key))),
         given: on.now.wall,
         sub: Some(session.sub),
         client_name: (!redirect.is_stored())
@@ -232,7 +233,6 @@ impl Question for TakeBack {
                 return Outcome::Missing(MissingData { of_all: true, ..wanted }, ());
             }
         }
-        let cutoff = Change::cut_off(Subject::Access { user, client });
-        Outcome::Done { answer: (), changes: vec![Change::remove::<Consent>(&id), cutoff] }
+        Outcome::Done { answer: (), changes: Change::revoke(Revocation::Access { user, client }, on.state) }
     }
 }

@@ -4,11 +4,11 @@
 use super::progress::{self, Progress};
 use super::redirect::App;
 use super::{Authorization, Authorize};
-use crate::ask::{Change, Context, Outcome, Question};
+use crate::ask::{Change, Context, Outcome, Question, Revocation};
 use crate::config::MAX_MCP_CLIENTS_PER_USER;
 use crate::login::{OpenSession, Session, SessionFault};
 use crate::oauth::Form;
-use crate::state::{Consent, McpClientKind, Subject, mcp_client_key};
+use crate::state::{McpClientKind, mcp_client_key};
 use crate::uri;
 
 /// The URL of the metadata document that a request names as its client.
@@ -60,8 +60,5 @@ pub(super) fn evictions(on: &Context<'_>, session: &Session, key: &str) -> Vec<C
     let mut others: Vec<_> = others.map(|(client, _)| (latest(client), client)).collect();
     others.sort_unstable();
     others.truncate((others.len() + 1).saturating_sub(MAX_MCP_CLIENTS_PER_USER));
-    let revoke = |client| {
-        [Change::remove::<Consent>(&Consent::id(user, client)), Change::cut_off(Subject::Access { user, client })]
-    };
-    others.into_iter().flat_map(|(_, client)| revoke(client)).collect()
+    others.into_iter().flat_map(|(_, client)| Change::revoke(Revocation::Access { user, client }, view)).collect()
 }

@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 use super::super::claims::{GROUPS, for_access_token};
 use super::super::keycloak::{roles, tokens};
 use super::super::mcp::McpGrant;
+use super::super::mcp::audience::{ServerRecord, limit_scope};
 use super::super::near_miss::{NearMiss, explained};
 use super::super::person::Person;
 use super::super::sealed::Unsealed;
@@ -87,6 +88,15 @@ pub(super) enum Owner<'a> {
         /// The authorization details of the grant (RFC 9396).
         details: &'a [Value],
     },
+}
+
+impl Owner<'_> {
+    fn server_records(&self) -> &[ServerRecord] {
+        match self {
+            Owner::Person { person, .. } => person.servers.as_deref().unwrap_or_default(),
+            Owner::Service { .. } | Owner::Client => &[],
+        }
+    }
 }
 
 /// The scopes, the audience, the lifetime and further limits of a token.
@@ -176,6 +186,7 @@ pub(super) fn issue_within(
     let GrantRequest { on, caller, signer, bound, .. } = request;
     let Extent { scope, aud, expires_in, act, origin, details } = extent;
     let (view, now) = (on.state, on.now.wall);
+    let scope = scope.and_then(|scope| limit_scope(view, aud.names(), owner.server_records(), scope));
     let (sub, known, grant, person) = match owner {
         Owner::Client => {
             let known = view.cutoffs(&[Subject::Everybody, Subject::Client(&caller.id)]);
@@ -183,7 +194,7 @@ pub(super) fn issue_within(
         }
         Owner::Service { sub, known } => (*sub, (*known).clone(), None, None),
         Owner::Person { person, sub, grant, known, .. } => {
-            let person = Unsealed::hidden(on, person.kind(), *person);
+            let person = Unsealed::hidden(on, person.kind(), &person.for_audience(view, aud.names()));
             let person =
                 person.ok_or_else(|| OAuthError::temporarily_unavailable("this node has no wrapping key"))?;
             (*sub, (*known).clone(), Some(URL_SAFE_NO_PAD.encode(grant.0)), Some(person))

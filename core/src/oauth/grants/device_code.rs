@@ -97,8 +97,8 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     }
     let (asked, Allowed { grant, sign_in, redemption }) = answer(request, &code)?;
     let grant = GrantId(grant);
-    if on.state.is_over(grant) {
-        return Err(invalid("this device's tokens have been revoked").into());
+    if let Err(rejection) = on.state.check(&grant, on.now.wall) {
+        return Err(invalid("this device's tokens have been revoked").unless_unavailable(rejection).into());
     }
     let sign_in =
         SignIn { scope: asked.scope, resources: asked.resources, dropped_scope: code.dropped_scope, ..sign_in };

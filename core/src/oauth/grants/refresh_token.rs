@@ -20,7 +20,10 @@ use super::sign_in::SignIn;
 use super::{Grant, GrantRequest};
 use crate::ask::{Change, Context, Decided, Stop};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rotation, Subject, TAG_BYTES};
+use crate::state::{
+    Capability, CredentialKind, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rejection, Requirements,
+    Revocable, Rotation, Subject, TAG_BYTES, Validity,
+};
 use crate::time::Wall;
 
 /// The line of this grant in the table of all grants.
@@ -68,7 +71,25 @@ struct Refresh {
     certificate: Option<String>,
 }
 
+impl Revocable for Refresh {
+    const KIND: CredentialKind = CredentialKind::Grant;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        require.grant(GrantId(self.grant))?;
+        require.unexpired(self.issued.after(IDLE))
+    }
+}
+
 impl Refresh {
+    /// Checks the dependencies that the token has in addition to those of its sign-in.
+    fn validate(&self, on: &Context<'_>) -> Result<(), OAuthError> {
+        on.state.check(self, on.now.wall).map_err(|rejection| match rejection {
+            Rejection::Unavailable => OAuthError::not_ready(),
+            Rejection::Expired => OAuthError::invalid_grant("the refresh token has expired due to inactivity"),
+            _ => OAuthError::invalid_grant("the refresh token was revoked"),
+        })
+    }
+
     fn kind(&self) -> SealedKind {
         if self.sign_in.mcp.is_some() { SealedKind::McpRefresh } else { SealedKind::Refresh }
     }
@@ -125,12 +146,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     }
     let grant = GrantId(refresh.grant);
     refresh.sign_in.judge(request)?;
-    if on.state.is_over(grant) {
-        return Err(invalid("the refresh token was revoked").into());
-    }
-    if on.state.has_expired(refresh.issued.after(IDLE), on.now.wall) {
-        return Err(invalid("the refresh token has expired due to inactivity").into());
-    }
+    refresh.validate(on)?;
     let scope = narrowed(request, &refresh.sign_in)?;
     let changes = spend(on, &refresh)?;
     let mut issued = refresh.sign_in.tokens(request, grant, &scope, None)?;
@@ -274,11 +290,12 @@ pub(in crate::oauth) fn end(
     token: &str,
     opened: &UnsealCache,
 ) -> Result<([u8; 16], Change), Stop<OAuthError>> {
-    let Refresh { grant, sign_in, issued, .. } = open_own(on, caller, without_envelope(token), opened)?;
-    if on.state.is_over(GrantId(grant)) || on.state.has_expired(expiry(&sign_in, issued), on.now.wall) {
-        return Err(OAuthError::invalid_grant("the refresh token is invalid or has expired").into());
+    let refresh = open_own(on, caller, without_envelope(token), opened)?;
+    refresh.validate(on)?;
+    if !mutants::on(Mutant::RevokedRefreshTokenSignsOut) {
+        refresh.sign_in.validate(on, &caller.id)?;
     }
-    Ok((sign_in.sid, revocation(GrantId(grant), &sign_in)))
+    Ok((refresh.sign_in.sid, revocation(GrantId(refresh.grant), &refresh.sign_in)))
 }
 
 fn revocation(grant: GrantId, sign_in: &SignIn) -> Change {

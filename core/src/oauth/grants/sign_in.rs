@@ -9,6 +9,7 @@ use super::super::claims::{ClaimsFor, GROUPS, OFFLINE_ACCESS, fills_id_tokens};
 use super::super::keycloak::roles;
 use super::super::keycloak::tokens::{self, RefreshEnvelope};
 use super::super::mcp::McpGrant;
+use super::super::mcp::audience::{ServerAccess, ServerRecord, record};
 use super::super::person::Person;
 use super::super::rp_logout::session_at;
 use super::super::token::Issued;
@@ -19,7 +20,10 @@ use crate::ask::{Context, Stop};
 use crate::login::Session;
 use crate::login::session::amr;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, DataKey, EntryId, GrantId, KnownCutoffs, Sub, Subject, View};
+use crate::state::{
+    Client, CredentialKind, DataKey, EntryId, GrantId, KnownCutoffs, Rejection, Requirements, Revocable, Sub,
+    Subject, Validity, View, enforce,
+};
 use crate::time::Wall;
 
 /// Who signed in, when, and for what.
@@ -60,6 +64,9 @@ pub(in crate::oauth) struct SignIn {
     /// The requested scopes that were not granted, separated by spaces. A refresh request may repeat them.
     #[n(11)]
     pub dropped_scope: Option<String>,
+    /// The MCP servers in the audience of an ordinary app.
+    #[n(12)]
+    pub servers: Option<Vec<ServerRecord>>,
     /// Present if the tokens are for an MCP server. The server's cutoffs then follow the others in `known`.
     #[n(90)]
     pub mcp: Option<McpGrant>,
@@ -107,9 +114,38 @@ fn mcp_refusal() -> OAuthError {
     OAuthError::invalid_grant("the MCP server was deleted, or no longer accepts this user or client")
 }
 
+fn gone() -> OAuthError {
+    OAuthError::invalid_grant("the user's session has ended or access was revoked")
+}
+
+/// A sign-in with the key of its client.
+impl Revocable for (&str, &SignIn) {
+    const KIND: CredentialKind = CredentialKind::Grant;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let (client, sign_in) = *self;
+        let (user, known) = (&sign_in.user, sign_in.known());
+        require.user(user, sign_in.sub)?;
+        require.unexpired(sign_in.ends)?;
+        if let Some(mcp) = &sign_in.mcp {
+            enforce(Mutant::McpCutoffUnread, require.cutoffs(&mcp.subjects(user), &known.of_origin()))?;
+        }
+        let subjects = Subject::of_access(user, client);
+        let subjects = &subjects[..subjects.len() - usize::from(mutants::on(Mutant::TakenBackServed))];
+        // An app with the scope `offline_access` outlives the session.
+        if sign_in.scope.split(' ').any(|name| name == OFFLINE_ACCESS) {
+            return enforce(Mutant::OfflineOutlivesCutoff, require.cutoffs(subjects, &known));
+        }
+        require.cutoffs(subjects, &known)?;
+        enforce(Mutant::RefreshedAfterLogout, require.not_revoked(EntryId::session(sign_in.sid)))
+    }
+}
+
 impl SignIn {
     /// The sign-in of a session at this client: without claims by name, and for all resources of the client.
     pub fn new(on: &Context<'_>, session: &Session, client: &str, scope: String) -> SignIn {
+        let servers =
+            on.state.get::<Client>(client).and_then(|app| record(on.state, &session.user, &app.audience, &[]));
         // The session may list a cutoff that this node has not received yet.
         let [everybody, user] = [0, 1].map(|place| session.known.0.get(place).cloned().unwrap_or_default());
         let [client, access] = [Subject::Client(client), Subject::Access { user: &session.user, client }]
@@ -127,6 +163,7 @@ impl SignIn {
             amr: session.amr.clone(),
             details: String::new(),
             dropped_scope: None,
+            servers,
             mcp: None,
         }
     }
@@ -151,11 +188,7 @@ impl SignIn {
 
     /// Checks that nothing has ended this sign-in, such as a logout, a revocation or a disabled user, and that the person may still use the app.
     pub fn judge(&self, request: &GrantRequest<'_>) -> Result<(), Stop<OAuthError>> {
-        let (view, now) = (request.on.state, request.on.now.wall);
-        let gone = || OAuthError::invalid_grant("the user's session has ended or access was revoked");
-        let Some(user) = view.user(&self.user) else {
-            return Err(Stop::Missing(view.newer(DataKey::User(self.user.clone())), gone()));
-        };
+        let view = request.on.state;
         if let Some(mcp) = &self.mcp {
             let presentation = request.presentation.ok_or_else(gone)?;
             mcp.authenticate(request.on, &request.caller.id, presentation)?;
@@ -165,19 +198,7 @@ impl SignIn {
             return Err(Stop::Missing(view.newer(DataKey::Client(request.caller.id.to_string())), gone()));
         }
         let client = self.client_key(&request.caller.id);
-        let access = Subject::Access { user: &self.user, client };
-        let subjects = [Subject::Everybody, Subject::Client(client), Subject::User(&self.user), access];
-        let subjects = &subjects[..subjects.len() - usize::from(mutants::on(Mutant::TakenBackServed))];
-        let is_out = user.is_disabled
-            || user.sub != self.sub
-            || view.has_expired(self.ends, now)
-            || view.voids(subjects, &self.known())
-                && !(mutants::on(Mutant::OfflineOutlivesCutoff) && self.scope.contains(OFFLINE_ACCESS))
-            || self.mcp.as_ref().is_some_and(|mcp| mcp.is_revoked(view, &self.user, &self.known()))
-            || self.is_signed_out(view);
-        if is_out {
-            return Err(gone().into());
-        }
+        self.validate(request.on, &request.caller.id)?;
         // A request that is decided several times is about the same person each time.
         request.person.get_or_init(|| self.user.clone());
         if let Some(mcp) = &self.mcp {
@@ -187,6 +208,28 @@ impl SignIn {
         let barred = || OAuthError::invalid_grant("the user is not allowed to use this client");
         let verdict = view.may_use_after(&self.user, client, self.is_mfa());
         verdict.map_err(|_| Stop::Missing(view.newer_use(&self.user, client), barred()))
+    }
+
+    /// Checks that this sign-in to a client has neither expired nor been revoked.
+    pub fn validate(&self, on: &Context<'_>, client_id: &str) -> Result<(), Stop<OAuthError>> {
+        on.state.check(&(self.client_key(client_id), self), on.now.wall).map_err(|rejection| match rejection {
+            Rejection::Unavailable => OAuthError::not_ready().into(),
+            Rejection::UnknownUser => Stop::Missing(on.state.newer(DataKey::User(self.user.clone())), gone()),
+            _ => gone().into(),
+        })
+    }
+
+    /// The grant's resources without the MCP servers whose access was revoked. If none remains, the grant has ended.
+    fn remaining_resources(&self, request: &GrantRequest<'_>) -> Result<Vec<String>, OAuthError> {
+        let all = if self.resources.is_empty() { &request.caller.client.audience } else { &self.resources };
+        let records = self.servers.as_deref().unwrap_or_default();
+        let access = ServerAccess { user: Some(&self.user), records, issued: self.authenticated };
+        let is_valid = |name: &String| access.check(request.on, name).is_ok();
+        if self.mcp.is_some() || all.iter().all(is_valid) {
+            return Ok(self.resources.clone());
+        }
+        let remaining: Vec<String> = all.iter().filter(|name| is_valid(name)).cloned().collect();
+        if remaining.is_empty() { Err(mcp_refusal()) } else { Ok(remaining) }
     }
 
     fn is_mfa(&self) -> bool {
@@ -211,11 +254,12 @@ impl SignIn {
             sub: self.sub,
             told: self.told.userinfo.clone(),
             mfa: self.is_mfa().then_some(true),
+            servers: self.servers.clone(),
             mcp: self.mcp.clone().map(|mcp| McpGrant { jwks_uri: None, ..mcp }),
         };
         let details = Some(&self.details).filter(|details| !details.is_empty());
         let details: Vec<Value> = details.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-        let (resources, details) = (&self.resources, &details);
+        let (resources, details) = (&self.remaining_resources(request)?, &details);
         let owner = Owner::Person { person: &person, resources, sub: &sub, grant, known: &known, details };
         if let Some(server) = server {
             return access::issue_for_mcp(request, &owner, server, scope);
@@ -247,12 +291,6 @@ impl SignIn {
         // The password login has no client request, and its own kind of refresh token.
         let expires_s = refresh_token::expiry(self, request.on.now.wall).seconds();
         issued.refresh_envelope = request.presentation.map(|_| RefreshEnvelope { claims, expires_s });
-    }
-
-    /// Whether the session was ended. An app with the scope `offline_access` outlives it.
-    fn is_signed_out(&self, view: &View) -> bool {
-        let outlives = self.scope.split(' ').any(|name| name == OFFLINE_ACCESS);
-        !outlives && view.entries.contains(&EntryId::session(self.sid)) && !mutants::on(Mutant::RefreshedAfterLogout)
     }
 
     fn known(&self) -> KnownCutoffs {

@@ -4,9 +4,9 @@
 
 use super::super::claims::STANDARD_SCOPES;
 use super::super::introspect::concerns;
-use super::super::person::{Gone, Person, person};
+use super::super::person::{AcceptedToken, Person, validate_access_token};
 use super::super::token::Issued;
-use super::super::verify::{Flaw, Proof, VerifiedToken, verify};
+use super::super::verify::Proof;
 use super::super::{AccessTokenClaims, ActClaim, OAuthError, jwt};
 use super::access::{self, AudienceOf, Extent, Owner};
 use super::{Grant, GrantRequest};
@@ -28,13 +28,6 @@ pub(super) const GRANT: Grant = Grant {
 const ACCESS_TOKEN: &str = "urn:ietf:params:oauth:token-type:access_token";
 /// The longest chain of actors in one token.
 const MAX_ACTORS: usize = 8;
-
-/// A valid token in the request: the subject token or the actor token.
-struct PresentedToken {
-    claims: AccessTokenClaims,
-    /// The person to whom the presented token belongs.
-    person: Option<Person>,
-}
 
 fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     let GrantRequest { on, caller, form, .. } = request;
@@ -61,7 +54,7 @@ fn issue(request: &GrantRequest<'_>) -> Decided<Issued, OAuthError> {
     if let Some(person) = &subject.person {
         check_person(request, person, &extent.aud)?;
     }
-    let (known, PresentedToken { claims, person }) = (known(request, &subject), &subject);
+    let (known, AcceptedToken { claims, person }) = (known(request, &subject), &subject);
     // Claims that the first app asked for by name are not for other services.
     let person = person.clone().map(|person| Person { told: Vec::new(), ..person });
     let owner = match (&person, claims.grant.as_deref().and_then(jwt::exact)) {
@@ -95,7 +88,7 @@ fn check_person(
 }
 
 /// The new token lives no longer than the subject token and the actor token.
-fn lifetime_s(request: &GrantRequest<'_>, subject: &PresentedToken, actor: Option<&PresentedToken>) -> u64 {
+fn lifetime_s(request: &GrantRequest<'_>, subject: &AcceptedToken, actor: Option<&AcceptedToken>) -> u64 {
     let GrantRequest { on, caller, .. } = request;
     let ends = actor.map_or(u64::MAX, |actor| actor.claims.exp).min(subject.claims.exp);
     access::ttl_s(on.state, caller.client).min(ends.saturating_sub(on.now.wall.seconds()))
@@ -112,7 +105,7 @@ fn shown(
     request: &GrantRequest<'_>,
     name: &'static str,
     type_name: &'static str,
-) -> Result<Option<PresentedToken>, Stop<OAuthError>> {
+) -> Result<Option<AcceptedToken>, Stop<OAuthError>> {
     let GrantRequest { on, caller, form, .. } = request;
     let (token, token_type) = match (form.get(name), form.get(type_name)) {
         (None, None) => return Ok(None),
@@ -124,23 +117,18 @@ fn shown(
         return Err(wrong(type_name, &format!("must be the token type {ACCESS_TOKEN}")).into());
     }
     let void = || wrong(name, "is invalid, expired or revoked");
-    let claims = match verify(on.state, token, on.now.wall, &Proof::default()) {
-        Ok(VerifiedToken { claims, .. }) => claims,
-        Err(Flaw::UnknownKey(kid)) => return Err(Stop::Missing(on.state.newer(DataKey::TokenKey(kid)), void())),
-        Err(_) => return Err(void().into()),
-    };
+    let AcceptedToken { claims, person } = validate_access_token(on, token, &Proof::default())
+        .map_err(|fault| fault.stop(void(), OAuthError::not_ready()))?;
     if claims.client_id == caller.id && claims.cnf.as_ref() != request.bound && claims.cnf.is_some() {
         return Err(wrong(name, "is bound to a key or certificate that this request does not use").into());
     }
     if !concerns(caller, &claims) {
         return Err(wrong(name, "was not issued to this client and does not include it in its audience").into());
     }
-    match person(on, &claims) {
+    match person {
         // The user's consent covers one MCP server, and no service behind it.
-        Ok(Some(Person { mcp: Some(_), .. })) => Err(void().into()),
-        Ok(person) => Ok(Some(PresentedToken { claims, person })),
-        Err(Gone::Missing(wanted)) => Err(Stop::Missing(wanted, void())),
-        Err(Gone::Void) => Err(void().into()),
+        Some(Person { mcp: Some(_), .. }) => Err(void().into()),
+        person => Ok(Some(AcceptedToken { claims, person })),
     }
 }
 
@@ -173,7 +161,7 @@ fn scope(
 }
 
 /// The claim `act` (section 4.1): the actor of this request, and within it the actors of the subject token.
-fn acting(actor: Option<PresentedToken>, subject: &AccessTokenClaims) -> Result<Option<ActClaim>, OAuthError> {
+fn acting(actor: Option<AcceptedToken>, subject: &AccessTokenClaims) -> Result<Option<ActClaim>, OAuthError> {
     let before = subject.act.clone();
     let Some(actor) = actor else { return Ok(before) };
     if std::iter::successors(before.as_ref(), |actor| actor.act.as_deref()).count() >= MAX_ACTORS {
@@ -184,8 +172,8 @@ fn acting(actor: Option<PresentedToken>, subject: &AccessTokenClaims) -> Result<
 
 /// The cutoffs that the new token lists as known. Those of everybody, of the user and of the first client come from the
 /// subject token; those of the calling client, and of its access to the user, from this node.
-fn known(request: &GrantRequest<'_>, subject: &PresentedToken) -> KnownCutoffs {
-    let PresentedToken { claims, person } = subject;
+fn known(request: &GrantRequest<'_>, subject: &AcceptedToken) -> KnownCutoffs {
+    let AcceptedToken { claims, person } = subject;
     let had = claims.cut.as_deref().and_then(KnownCutoffs::parse).unwrap_or_default();
     let [everybody, client, user, access] = [0, 1, 2, 3].map(|place| had.0.get(place).cloned().unwrap_or_default());
     let origin = if claims.origin.is_some() { had.of_origin().0 } else { vec![client, access] };

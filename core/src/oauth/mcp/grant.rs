@@ -13,8 +13,8 @@ use crate::oauth::claims::OFFLINE_ACCESS;
 use crate::oauth::client::{Caller, authenticate};
 use crate::oauth::{Form, OAuthError, Presentation};
 use crate::state::{
-    AppProtocol, Client, ClientAuthMethod, DataKey, KnownCutoffs, McpClientKind, McpClientOrigin, MissingData,
-    Subject, View, canonical_mcp_resource,
+    AppProtocol, Client, ClientAuthMethod, DataKey, McpClientKind, McpClientOrigin, MissingData, Subject, View,
+    canonical_mcp_resource,
 };
 
 /// The profile of every client without a stored one at the token endpoint. Its code or refresh token has the rest.
@@ -65,12 +65,7 @@ impl McpGrant {
 
     /// The server's subjects whose cutoffs end the grant. They have the places of a token's `origin`.
     pub fn subjects<'a>(&'a self, user: &'a str) -> [Subject<'a>; 2] {
-        [Subject::Client(&self.server), Subject::Access { user, client: &self.server }]
-    }
-
-    /// Whether the server's tokens, or this user's, were revoked after the grant began.
-    pub fn is_revoked(&self, view: &View, user: &str, known: &KnownCutoffs) -> bool {
-        view.voids(&self.subjects(user), &known.of_origin()) && !mutants::on(Mutant::McpCutoffUnread)
+        Subject::of_app(user, &self.server)
     }
 
     pub(super) fn origin<'a>(&'a self, client_id: &'a str) -> McpClientOrigin<'a> {

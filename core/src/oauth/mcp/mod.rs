@@ -4,6 +4,7 @@
 //! These clients have no stored profile. The client ID is either the URL of a metadata document, or contains the
 //! metadata that the client registered. Anonymous callers can therefore fill no table.
 
+pub(super) mod audience;
 mod grant;
 mod metadata;
 mod request;

@@ -6,7 +6,7 @@ use super::McpGrant;
 use crate::mutants::{self, Mutant};
 use crate::oauth::claims::{OFFLINE_ACCESS, STANDARD_SCOPES};
 use crate::oauth::{Form, OAuthError};
-use crate::state::{Client, View};
+use crate::state::{Client, Mark, View};
 
 /// An authorization request of a self-registered client for an MCP server.
 pub(in crate::oauth) struct McpRequest {
@@ -61,6 +61,11 @@ impl McpRequest {
         if !mutants::on(Mutant::McpConsentShared) {
             let known = view.cutoffs(&self.grant.subjects(user)).to_text();
             hash.update(&self.grant.binding).update(known.as_bytes());
+            // The cutoffs expire, which alone would restore the entries from before a revocation.
+            let client = &self.grant.server;
+            for writes in view.known_marks(&[Mark::App(client), Mark::Access { user, client }]) {
+                hash.update(writes.as_bytes());
+            }
         }
         let server = hash.finalize().to_hex();
         self.scope.split(' ').chain([""]).map(|scope| format!("{}:{scope}", &server[..32])).collect()

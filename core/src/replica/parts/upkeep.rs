@@ -15,7 +15,7 @@ pub struct Upkeep {
     forgotten_at: Option<VersionVector>,
     /// True if an empty cell was merged since empty cells were last checked.
     has_removed: bool,
-    /// The hour in which app passwords were last checked.
+    /// The hour in which stored credentials were last checked.
     swept_hour: Option<u64>,
 }
 
@@ -40,7 +40,7 @@ impl Upkeep {
         self.judged.replace(against) != Some(against)
     }
 
-    /// Returns true once in each hour. The caller then removes the app passwords that a cutoff revokes.
+    /// Returns true once in each hour. The caller then permanently revokes the credentials that a cutoff revokes.
     pub fn may_sweep(&mut self, now: Wall) -> bool {
         let hour = Some(now.0 / HOUR_MS);
         std::mem::replace(&mut self.swept_hour, hour) != hour

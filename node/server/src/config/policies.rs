@@ -67,6 +67,17 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
+    Opt {
+        key: "policies.suspend_app_passwords",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether this node suspends the app passwords of an upstream provider's users after 30 days without \
+                  a sign-in there, even if the cluster's policy is off.",
+        set: |s, v| {
+            s.policies.suspend_app_passwords = v.flag().then_some(true);
+            Ok(())
+        },
+    },
 ];
 
 /// A number that the option's kind has already checked.

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use symbolon_api::readiness::Condition;
 use symbolon_api::settings::SettingsSection;
+use symbolon_core::config::Policies;
 use symbolon_core::state::{Capability, SectionName, SectionSettings, View};
 
 use super::LiveSettings;
@@ -74,7 +75,29 @@ pub(crate) fn cluster_warnings(view: &View) -> Vec<Condition> {
         let named = |warning: Condition| Condition { detail: format!("{name}: {}", warning.detail), ..warning };
         all.extend(section_warnings(view, &name).into_iter().map(named));
     }
+    all.extend(suspension_warning(view));
     all
+}
+
+/// The policy `suspend_app_passwords` only matters to a cluster with a provider.
+fn suspension_warning(view: &View) -> Option<Condition> {
+    view.upstreams().next()?;
+    let older = Vec::from_iter(view.members_without(Capability::APP_PASSWORD_SUSPENSION)).join(", ");
+    let is_on = |policies: Policies| policies.suspend_app_passwords == Some(true);
+    let (name, detail) = match (is_on(view.policies()), older.is_empty()) {
+        (true, false) => (
+            "settings_unsupported",
+            format!("policies: these nodes ignore suspend_app_passwords until they are upgraded: {older}"),
+        ),
+        // Where the policy is on by default, an administrator has turned it off deliberately.
+        (false, true) if !is_on(view.default_policies()) => {
+            let detail = "policies: app passwords keep working after a provider closes their user's account. To \
+                          limit this to 30 days, run `symbolon settings set policies suspend_app_passwords=true`";
+            ("policy_recommended", detail.to_owned())
+        }
+        _ => return None,
+    };
+    Some(Condition { name: name.to_owned(), detail })
 }
 
 fn section_warnings(view: &View, name: &SectionName) -> Vec<Condition> {

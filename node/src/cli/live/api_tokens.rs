@@ -119,7 +119,10 @@ async fn list(node: &RemoteNode) -> Result<(), Failure> {
         row["expires"] = expiry(&token).into();
         row
     });
-    show::table(&["name", "id", "owner", "role", "status", "expires", "grants"].map(field), &rows.collect::<Vec<_>>())
+    show::table(
+        &["name", "id", "owner", "role", "status", "expires", "grants", "creator"].map(field),
+        &rows.collect::<Vec<_>>(),
+    )
 }
 
 /// The path of the token with this ID or name. A name refers to the active token that has it, or else to the newest.

@@ -134,7 +134,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&RecoveryCodes { sub, hashes: vec![[3; 16].into()], resets: None }),
         of(&Membership::default()),
         of(&Group { description: Some("All".into()), ..Group::default() }),
-        of(&Origin {}),
+        of(&Origin { policy_defaults: Some(1) }),
         of(&consent()),
         of(&McpServerMark {}),
         of(&ExchangeRule::sample(1)),
@@ -256,6 +256,7 @@ fn consent() -> Consent {
         known: String::new(),
         given: Wall(7),
         client_name: None,
+        marks: Some(vec![KnownWrites::default()]),
         sub: Some(Sub([8; 16])),
     }
 }
@@ -282,6 +283,7 @@ fn api_token(sub: Sub) -> ApiToken {
         created: Wall(7),
         expires: Wall(9),
         former_owners: vec![owner.clone()],
+        creator: Some(owner.clone()),
         owner,
         resets: KnownWrites::default(),
         cutoffs: String::new(),

@@ -54,6 +54,7 @@ impl From<Refusal> for ApiError {
             Refusal::Exists { .. } => ApiError::new(409, "exists", message),
             Refusal::Protected { .. } => ApiError::new(409, "protected", message),
             Refusal::Forbidden(_) => ApiError::new(403, "insufficient_permission", message),
+            Refusal::Unavailable => ApiError::new(503, "unavailable", message).retry(),
             Refusal::Invalid(_) => ApiError::new(400, "invalid", message),
         }
     }

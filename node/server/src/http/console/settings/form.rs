@@ -160,6 +160,7 @@ fn policies() -> Vec<Spec> {
         ("two_factor_grace_days", Control::Number),
         ("check_passwords", Control::Checkbox),
         ("min_password_length", Control::Number),
+        ("suspend_app_passwords", Control::Checkbox),
     ];
     fields.map(|(key, control)| Spec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
 }

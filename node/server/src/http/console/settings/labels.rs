@@ -142,6 +142,7 @@ fn policies<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
         "two_factor_grace_days" => [text.two_factor_grace_days(), text.two_factor_grace_days_help()],
         "check_passwords" => [text.check_passwords(), text.check_passwords_help()],
         "min_password_length" => [text.min_password_length(), text.min_password_length_help()],
+        "suspend_app_passwords" => [text.suspend_app_passwords(), text.suspend_app_passwords_help()],
         _ => return None,
     })
 }

@@ -1,0 +1,133 @@
+//! MCP servers in the audience of an ordinary app. A grant or token that names a server's URL depends on that server,
+//! like the grant of a self-registered client.
+
+use minicbor::{Decode, Encode};
+
+use super::is_reserved_scope;
+use crate::ask::Context;
+use crate::mutants::{self, Mutant};
+use crate::state::{CredentialKind, Requirements, Revocable, Subject, Validity, View, enforce};
+use crate::time::Wall;
+
+/// The most servers that a grant or token records. For further ones, timestamps are compared.
+const MAX_RECORDS: usize = 16;
+
+/// An MCP server at the time when a user's grant began.
+#[derive(Clone, Debug, Encode, Decode)]
+pub(in crate::oauth) struct ServerRecord {
+    /// A hash of the audience that named the server.
+    #[n(0)]
+    audience: u64,
+    /// The server's app ID.
+    #[n(1)]
+    server: String,
+    /// The known cutoffs of the server, and of its access to the user.
+    #[n(2)]
+    known: String,
+    /// Whether the server listed any scopes.
+    #[n(3)]
+    has_scopes: bool,
+}
+
+/// What a grant or token has recorded about the servers in its audience.
+#[derive(Clone, Copy)]
+pub(in crate::oauth) struct ServerAccess<'a> {
+    /// `None` in a client's own token.
+    pub user: Option<&'a str>,
+    pub records: &'a [ServerRecord],
+    /// The time of issue, which decides for servers without a record.
+    pub issued: Wall,
+}
+
+/// The part of a grant or token that is for one audience.
+struct Target<'a> {
+    access: ServerAccess<'a>,
+    audience: &'a str,
+    /// The IDs of the servers that have this URL now.
+    servers: Vec<&'a str>,
+}
+
+fn hash(audience: &str) -> u64 {
+    let hash = blake3::hash(audience.as_bytes());
+    u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at]))
+}
+
+fn records_for<'a>(records: &'a [ServerRecord], audience: &str) -> impl Iterator<Item = &'a ServerRecord> {
+    records.iter().filter(move |record| record.audience == hash(audience))
+}
+
+/// The records for a new grant or token; `None` if its audience names no server. Those of the grant from which it
+/// derives take precedence, because they may list cutoffs that this node has not received.
+pub(in crate::oauth) fn record(
+    view: &View,
+    user: &str,
+    audience: &[impl AsRef<str>],
+    inherited: &[ServerRecord],
+) -> Option<Vec<ServerRecord>> {
+    let mut records = Vec::new();
+    for url in audience.iter().map(AsRef::as_ref) {
+        records.extend(records_for(inherited, url).cloned());
+        for (id, server) in view.mcp_servers_at(url) {
+            if records_for(inherited, url).all(|record| record.server != id) {
+                let known = view.cutoffs(&Subject::of_app(user, id)).to_text();
+                let has_scopes = !server.scopes.is_empty();
+                records.push(ServerRecord { audience: hash(url), server: id.to_owned(), known, has_scopes });
+            }
+        }
+    }
+    records.truncate(MAX_RECORDS);
+    (!records.is_empty()).then_some(records)
+}
+
+/// Limits a token that is only for MCP servers to the scopes that they have now. A server that lists no scopes, and
+/// listed none when the grant began, leaves them to the app's profile.
+pub(in crate::oauth) fn limit_scope(
+    view: &View,
+    audience: &[&str],
+    records: &[ServerRecord],
+    scope: String,
+) -> Option<String> {
+    if !view.has_mcp_servers() || mutants::on(Mutant::FixedMcpClientKeepsScope) {
+        return Some(scope);
+    }
+    let mut servers = Vec::new();
+    for url in audience {
+        let had_scopes = records_for(records, url).any(|record| record.has_scopes);
+        match view.mcp_servers_at(url).first() {
+            Some((_, server)) if had_scopes || !server.scopes.is_empty() => servers.push(*server),
+            _ => return Some(scope),
+        }
+    }
+    let is_kept = |name: &&str| is_reserved_scope(name) || servers.iter().any(|server| server.scopes.contains(*name));
+    Some(scope.split(' ').filter(is_kept).collect::<Vec<_>>().join(" ")).filter(|scope| !scope.is_empty())
+}
+
+impl ServerAccess<'_> {
+    /// Checks that the access to one audience was not revoked.
+    pub fn check(self, on: &Context<'_>, audience: &str) -> Validity {
+        let servers = on.state.mcp_servers_at(audience).into_iter().map(|(id, _)| id).collect();
+        let validity = on.state.check(&Target { access: self, audience, servers }, on.now.wall);
+        enforce(Mutant::FixedMcpClientOutlivesRevocation, validity)
+    }
+}
+
+impl Revocable for Target<'_> {
+    const KIND: CredentialKind = CredentialKind::Grant;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        let ServerAccess { user, records, issued } = self.access;
+        // No user has the empty name, so only the server's own cutoffs apply to a client's token.
+        let subjects = |server| Subject::of_app(user.unwrap_or_default(), server);
+        for ServerRecord { server, known, .. } in records_for(records, self.audience) {
+            require.app(server)?;
+            require.cutoffs_in(&subjects(server), known)?;
+        }
+        for server in &self.servers {
+            if records_for(records, self.audience).all(|record| record.server != *server) {
+                require.app_older_than(server, issued)?;
+                require.no_cutoff_since(&subjects(server), issued)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,46 @@
+//! Writes cutoffs, and the revocations that the replica makes without a request.
+
+use super::Replica;
+use crate::ask::{Change, Revocation};
+use crate::config::CUTOFF_TTL;
+use crate::crdt::ReplicaId;
+use crate::state::{EntryId, FIRST_FACTOR_AUTHOR, Names};
+use crate::time::Wall;
+
+impl Replica {
+    /// Makes a revocation. Its cutoffs are kept for their full time after `from`.
+    pub(super) fn revoke(&mut self, revocation: Revocation<'_>, from: Wall) {
+        for change in Change::revoke(revocation, self.journal.head()) {
+            match change {
+                Change::CutOff(entry) => _ = self.cut_off(entry, from.after(CUTOFF_TTL)),
+                change => self.change(change, &mut Default::default()),
+            }
+        }
+    }
+
+    /// Permanently revokes the stored credentials that would become valid again when a cutoff expires. This runs once
+    /// an hour, before cutoffs are purged.
+    pub(super) fn sweep_credentials(&mut self) {
+        if !self.journal.has_failed() && !self.clock.is_doubtful() && self.upkeep.may_sweep(self.clock.wall()) {
+            self.revoke(Revocation::Unmarked, self.clock.wall());
+        }
+    }
+
+    /// Writes a cutoff in this replica's name.
+    pub(super) fn cut_off(&mut self, entry: EntryId, expiry: Wall) -> bool {
+        self.write_cutoff(self.journal.replica_id(), entry, expiry)
+    }
+
+    /// Carries out [`Change::CutOffForFirstFactor`].
+    pub(super) fn cut_off_for_first_factor(&mut self, entry: EntryId) -> bool {
+        let author = ReplicaId { node: FIRST_FACTOR_AUTHOR, ..self.journal.replica_id() };
+        self.write_cutoff(author, entry, self.clock.wall().after(CUTOFF_TTL))
+    }
+
+    /// Only the greatest number of an author counts, so each exceeds the last one, even if the clock went back.
+    fn write_cutoff(&mut self, author: ReplicaId, entry: EntryId, expiry: Wall) -> bool {
+        let known = self.journal.head().entries.get(&entry).and_then(Names::read).unwrap_or_default();
+        let number = self.clock.stamp().0.max(known.0.get(author).saturating_add(1));
+        self.journal.add_entry(expiry, entry, Names::one(author, number).write(), true)
+    }
+}

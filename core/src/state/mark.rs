@@ -1,0 +1,95 @@
+//! Permanent revocation marks, for credentials that outlive cutoffs.
+//!
+//! A mark is a cell that is never removed. A credential records the mark's writes at issuance, and is revoked on every
+//! node that has another write, however late that write or the credential arrives.
+
+use std::borrow::Cow;
+
+use super::api_token::ALL_TOKENS;
+use super::{AppPassword, Collection, KnownWrites, Value, View, status};
+use crate::codec;
+use crate::crdt::{Cell, Dot, Sibling};
+use crate::time::Wall;
+
+/// What the writes of a mark record.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Mark<'a> {
+    /// Everything in the cluster was revoked.
+    Cluster,
+    /// A user was signed out everywhere.
+    User(&'a str),
+    /// A user was signed out everywhere, or all their app passwords were revoked.
+    AppPasswords(&'a str),
+    /// An app's access to a user's account was revoked.
+    Access { user: &'a str, client: &'a str },
+    /// A user was disabled or enabled.
+    UserStatus(&'a str),
+    /// An app was deleted, or everything that was issued for it was revoked.
+    App(&'a str),
+    /// The API token with this ID was revoked.
+    ApiToken(&'a str),
+    /// The reusable invitation with this ID was revoked.
+    Invitation(&'a str),
+}
+
+impl<'a> Mark<'a> {
+    /// The marks that revoke a user's credentials.
+    pub fn of_user(user: &'a str) -> [Mark<'a>; 2] {
+        [Mark::Cluster, Mark::User(user)]
+    }
+
+    /// The marks that revoke a user's credentials for one app.
+    pub fn of_access(user: &'a str, client: &'a str) -> [Mark<'a>; 4] {
+        [Mark::Cluster, Mark::App(client), Mark::User(user), Mark::Access { user, client }]
+    }
+
+    fn cell(self) -> (Collection, Cow<'a, str>) {
+        match self {
+            Mark::Cluster => (status::API_TOKENS, ALL_TOKENS.into()),
+            Mark::User(user) | Mark::AppPasswords(user) => (status::APP_PASSWORDS, user.into()),
+            Mark::Access { user, client } => (status::APP_PASSWORDS, AppPassword::cell_id(user, client).into()),
+            Mark::UserStatus(user) => (status::USERS, user.into()),
+            Mark::App(id) => (status::CLIENTS, id.into()),
+            Mark::ApiToken(id) => (status::API_TOKENS, id.into()),
+            Mark::Invitation(id) => (status::INVITATIONS, id.into()),
+        }
+    }
+
+    /// The writes of this mark that a value in its cell stands for. See [`View::app_passwords_mark`].
+    fn writes(self, sibling: Sibling<&Value>) -> Vec<Dot> {
+        let replaced =
+            matches!(self, Mark::User(_)).then(|| codec::value_of::<KnownWrites>(sibling.value.raw()).ok());
+        replaced.flatten().map_or_else(|| vec![sibling.dot], |replaced| replaced.dots())
+    }
+}
+
+impl View {
+    /// The writes of a mark that a new credential records.
+    pub(crate) fn known_writes(&self, mark: Mark<'_>) -> KnownWrites {
+        KnownWrites::of(self.mark_values(mark).flat_map(|sibling| mark.writes(sibling)))
+    }
+
+    /// Like [`View::known_writes`], for several marks.
+    pub(crate) fn known_marks(&self, marks: &[Mark<'_>]) -> Vec<KnownWrites> {
+        marks.iter().map(|mark| self.known_writes(*mark)).collect()
+    }
+
+    /// The value that revokes only a user's app passwords. Older builds read one cell for [`Mark::AppPasswords`] and
+    /// [`Mark::User`], so the value preserves the writes of the latter, which it replaces.
+    pub(crate) fn app_passwords_mark(&self, user: &str) -> Value {
+        Value::from_bytes(&codec::bytes_of(&self.known_writes(Mark::User(user)))[..])
+    }
+
+    pub(super) fn is_mark_known(&self, mark: Mark<'_>, known: &KnownWrites) -> bool {
+        known.include(self.known_writes(mark).dots().into_iter())
+    }
+
+    pub(super) fn is_marked_after(&self, mark: Mark<'_>, issued: Wall) -> bool {
+        self.mark_values(mark).any(|sibling| sibling.hlc.wall() > issued && !mark.writes(sibling).is_empty())
+    }
+
+    fn mark_values(&self, mark: Mark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
+        let (collection, id) = mark.cell();
+        self.cell(collection, &id).into_iter().flat_map(Cell::siblings)
+    }
+}

@@ -1,0 +1,106 @@
+//! Node invitations as they are stored, and their dependencies on their creators.
+//!
+//! A revocation replaces the invitation's entry with the same bytes behind a marker. Every build keeps the greater of two
+//! values and ignores one that is not a statement, so older members enforce and relay the revocation too. For the same
+//! reason they relay the creator's record, which is a second entry of the same kind.
+
+use minicbor::{Decode, Encode};
+
+use super::{
+    CredentialKind, EntryId, EntryKind, EntryValue, KnownWrites, Mark, Rejection, Requirements, Revocable,
+    TokenOwner, Validity, View, enforce,
+};
+use crate::codec;
+use crate::mutants::Mutant;
+use crate::time::Wall;
+
+/// CBOR `false`, which is greater than the first byte of any CBOR map.
+const REVOKED: u8 = 0xf4;
+
+/// The administrator who created a node invitation. An invitation from a node's host or an older build has none.
+#[derive(Encode, Decode)]
+pub(crate) struct NodeInviter {
+    #[n(0)]
+    pub account: TokenOwner,
+    /// The ID of the API token that made the request.
+    #[n(1)]
+    pub api_token: Option<String>,
+    /// The known writes of [`Mark::Cluster`].
+    #[n(2)]
+    pub resets: KnownWrites,
+}
+
+/// The entries of a node invitation.
+pub(crate) struct NodeInvitation<'a> {
+    pub entry: EntryId,
+    pub expiry: Wall,
+    pub is_revoked: bool,
+    /// The inviting member's signed statement.
+    pub statement: &'a [u8],
+    /// The encoded [`NodeInviter`]. It is absent once a node has joined, which may still have to repeat its request.
+    inviter: Option<&'a [u8]>,
+}
+
+impl NodeInviter {
+    /// The entry that stores this record for an invitation.
+    pub fn entry(&self, invitation: [u8; 16]) -> (EntryId, EntryValue) {
+        (inviter_entry(invitation), EntryValue::new(&codec::bytes_of(self)))
+    }
+}
+
+fn inviter_entry(invitation: [u8; 16]) -> EntryId {
+    let hash = blake3::derive_key("symbolon 2026 creator of a node invitation", &invitation);
+    EntryId::new(EntryKind::INVITATION, std::array::from_fn(|at| hash[at]))
+}
+
+impl NodeInvitation<'_> {
+    /// The administrator on whom the invitation depends while it is unused.
+    pub fn inviter(&self) -> Option<NodeInviter> {
+        codec::value_of(self.inviter?).ok()
+    }
+
+    /// The value of the invitation's entry after a revocation.
+    pub fn revoked_value(&self) -> EntryValue {
+        EntryValue::new(&[&[REVOKED], self.statement].concat())
+    }
+}
+
+impl Revocable for NodeInvitation<'_> {
+    const KIND: CredentialKind = CredentialKind::NodeInvitation;
+
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
+        if self.is_revoked {
+            enforce(Mutant::RevokedNodeInvitationAccepted, Err(Rejection::Revoked))?;
+        }
+        if self.inviter.is_none() {
+            return Ok(());
+        }
+        let NodeInviter { account, api_token, resets } = self.inviter().ok_or(Rejection::CreatorChanged)?;
+        require.mark(Mark::Cluster, &resets)?;
+        require.owner(&account)?;
+        api_token.map_or(Ok(()), |id| require.creating_token(&id))
+    }
+}
+
+impl View {
+    /// The node invitation with this ID. Its statement is not verified.
+    pub(crate) fn node_invitation(&self, id: [u8; 16]) -> Option<NodeInvitation<'_>> {
+        let entry = EntryId::new(EntryKind::INVITATION, id);
+        let value = self.entries.get(&entry)?.bytes();
+        let revoked = value.strip_prefix(&[REVOKED]);
+        let inviter = self.entries.get(&inviter_entry(id)).filter(|_| self.roster.guest(id).is_none());
+        Some(NodeInvitation {
+            entry,
+            expiry: self.entries.expiry(&entry)?,
+            is_revoked: revoked.is_some(),
+            statement: revoked.unwrap_or(value),
+            inviter: inviter.map(EntryValue::bytes),
+        })
+    }
+
+    /// All entries that may be node invitations.
+    pub(crate) fn stored_node_invitations(&self) -> impl Iterator<Item = NodeInvitation<'_>> {
+        let all = EntryId::new(EntryKind::INVITATION, [0; 16])..=EntryId::new(EntryKind::INVITATION, [0xff; 16]);
+        self.entries.range(all).filter_map(|(entry, _)| self.node_invitation(entry.id))
+    }
+}

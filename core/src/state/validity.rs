@@ -1,0 +1,270 @@
+//! The validator: the only code that decides whether a credential has expired or was revoked.
+//!
+//! Each kind of credential implements [`Revocable`], which names its dependencies without access to the state, and
+//! [`View::check`] evaluates them. Access rules and policies are separate, because they only suspend a credential.
+
+use super::api_token::StoredToken;
+use super::cutoff::FIRST_FACTOR_AUTHOR;
+use super::{
+    Activity, Client, EntryId, GrantId, KnownCutoffs, KnownWrites, Mark, Names, Sub, Subject, TokenOwner, View,
+    status,
+};
+use crate::config::MAX_STAY_TTL;
+use crate::crdt::Hlc;
+use crate::mutants::{self, Mutant};
+use crate::time::Wall;
+
+/// Defines the enum together with the list of its variants, so that the list cannot be incomplete.
+macro_rules! credential_kinds {
+    ($($(#[$doc:meta])* $kind:ident,)*) => {
+        /// A kind of credential that nodes issue and can revoke.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum CredentialKind {
+            $($(#[$doc])* $kind,)*
+        }
+
+        impl CredentialKind {
+            /// All kinds.
+            pub const ALL: &[CredentialKind] = &[$(CredentialKind::$kind,)*];
+        }
+    };
+}
+
+credential_kinds! {
+    /// A browser session, from which SAML assertions are also issued.
+    Session,
+    /// The proof of a first factor, while the second is presented or set up.
+    SignInTicket,
+    /// The cookie that replaces the second factor.
+    TrustedBrowser,
+    /// The cookie that gives a browser its own allowance of sign-in attempts.
+    KnownBrowser,
+    /// The code or cookie of a forward auth site.
+    SiteCookie,
+    /// An authorization code, a device approval or a refresh token.
+    Grant,
+    /// An OAuth access token.
+    AccessToken,
+    /// A user's consent for an app.
+    Consent,
+    /// An app password.
+    AppPassword,
+    /// The identity of an open LDAP connection.
+    LdapBinding,
+    /// A token for the admin API.
+    ApiToken,
+    /// A personal invitation, reset or enrollment link.
+    Link,
+    /// A link that confirms a new email address.
+    EmailLink,
+    /// A reusable invitation.
+    UserInvitation,
+    /// An invitation to join the cluster.
+    NodeInvitation,
+}
+
+impl CredentialKind {
+    /// Whether a credential of this kind can be valid for longer than a cutoff is kept. It must then depend on marks.
+    fn outlives_cutoffs(self) -> bool {
+        use CredentialKind::*;
+        match self {
+            KnownBrowser | Consent | AppPassword | LdapBinding | ApiToken => true,
+            Session | SignInTicket | TrustedBrowser | SiteCookie | Grant | AccessToken => false,
+            Link | EmailLink | UserInvitation | NodeInvitation => false,
+        }
+    }
+}
+
+/// Why a credential is not accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Rejection {
+    /// This node may lack revocations. The credential may be valid, so the response is 503 or its equivalent.
+    Unavailable,
+    Expired,
+    /// It is dated further ahead than clocks may differ.
+    NotYetValid,
+    Revoked,
+    DeletedApp,
+    /// Its user was deleted, or has not replicated to this node yet.
+    UnknownUser,
+    /// Its user's name now belongs to another user.
+    ReplacedUser,
+    DisabledUser,
+    /// The API token that created it was removed, or has not replicated to this node yet.
+    UnknownApiToken,
+    /// Its creator has lost their account or role, or these have not replicated to this node yet.
+    CreatorChanged,
+}
+
+/// The result of a validation.
+pub(crate) type Validity = Result<(), Rejection>;
+
+/// A credential whose authenticity is established.
+pub(crate) trait Revocable {
+    const KIND: CredentialKind;
+
+    /// Requires everything on which the credential depends. The first unmet requirement is the reason for a rejection.
+    fn dependencies(&self, require: &mut Requirements<'_>) -> Validity;
+}
+
+/// The conditions on which a credential can depend. Only the validator creates this.
+pub(crate) struct Requirements<'a> {
+    view: &'a View,
+    now: Wall,
+    /// True while a credential that outlives cutoffs has not required a mark.
+    lacks_mark: bool,
+}
+
+impl View {
+    /// Decides whether this node accepts a credential now.
+    pub(crate) fn check(&self, credential: &impl Revocable, now: Wall) -> Validity {
+        require(self.may(Activity::Validate), Rejection::Unavailable)?;
+        self.recorded_validity(credential, now)
+    }
+
+    /// A credential's validity according to this node's data, even if that is stale. This is for listings and
+    /// revocations, and never sufficient to grant access.
+    pub(crate) fn recorded_validity<C: Revocable>(&self, credential: &C, now: Wall) -> Validity {
+        credential.dependencies(&mut Requirements { view: self, now, lacks_mark: C::KIND.outlives_cutoffs() })
+    }
+
+    /// Whether a cutoff revokes a stored credential that was created at this time. A much older cutoff does not count,
+    /// because it may already have expired on the creating node.
+    pub(super) fn is_cut_off(&self, subjects: &[Subject<'_>], known: &str, created: Wall) -> bool {
+        self.voids(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
+            && self.has_cutoff_after(subjects, created.before(MAX_STAY_TTL))
+    }
+}
+
+/// Returns `validity`, unless a test has switched this requirement off.
+pub(crate) fn enforce(mutant: Mutant, validity: Validity) -> Validity {
+    if mutants::on(mutant) { Ok(()) } else { validity }
+}
+
+fn require(is_met: bool, otherwise: Rejection) -> Validity {
+    if is_met { Ok(()) } else { Err(otherwise) }
+}
+
+impl Requirements<'_> {
+    pub fn unexpired(&self, expires: Wall) -> Validity {
+        require(!self.view.has_expired(expires, self.now), Rejection::Expired)
+    }
+
+    /// The time of issue is plausible.
+    pub fn issued(&self, issued: Wall) -> Validity {
+        require(issued <= self.now.after(self.view.config.gossip.max_clock_drift), Rejection::NotYetValid)
+    }
+
+    /// The session or access token with this ID was not revoked individually.
+    pub fn not_revoked(&self, id: EntryId) -> Validity {
+        require(!self.view.entries.contains(&id), Rejection::Revoked)
+    }
+
+    /// The grant was not revoked, and none of its single-use values was reused.
+    pub fn grant(&self, grant: GrantId) -> Validity {
+        require(!self.view.is_over(grant), Rejection::Revoked)
+    }
+
+    /// The subjects have no cutoffs but those that were `known` at issuance.
+    pub fn cutoffs(&self, subjects: &[Subject<'_>], known: &KnownCutoffs) -> Validity {
+        // A credential that outlives cutoffs must require its marks first.
+        debug_assert!(!self.lacks_mark);
+        require(!self.view.voids(subjects, known), Rejection::Revoked)
+    }
+
+    /// Like [`Self::cutoffs`], for their text form. Unreadable text counts as no known cutoffs.
+    pub fn cutoffs_in(&self, subjects: &[Subject<'_>], known: &str) -> Validity {
+        self.cutoffs(subjects, &KnownCutoffs::parse(known).unwrap_or_default())
+    }
+
+    /// Like [`Self::cutoffs`], for one subject in the encoding of [`Names`].
+    pub fn cutoff(&self, subject: Subject<'_>, known: &[u8]) -> Validity {
+        self.cutoffs(&[subject], &KnownCutoffs(vec![Names::from_bytes(known).unwrap_or_default()]))
+    }
+
+    /// Like [`Self::cutoffs_in`], but ignores cutoffs that may have expired before the credential was `created`.
+    pub fn recent_cutoffs(&self, subjects: &[Subject<'_>], known: &str, created: Wall) -> Validity {
+        require(!self.view.is_cut_off(subjects, known, created), Rejection::Revoked)
+    }
+
+    /// Compares timestamps, for a credential that does not record the cutoffs of these subjects.
+    pub fn no_cutoff_since(&self, subjects: &[Subject<'_>], issued: Wall) -> Validity {
+        require(!self.view.has_cutoff_after(subjects, issued), Rejection::Revoked)
+    }
+
+    /// The mark has no writes but those that were `known` at issuance.
+    pub fn mark(&mut self, mark: Mark<'_>, known: &KnownWrites) -> Validity {
+        self.lacks_mark = false;
+        require(self.view.is_mark_known(mark, known), Rejection::Revoked)
+    }
+
+    /// Like [`Self::mark`], for several. A mark without an entry in `known` must have no writes.
+    pub fn marks(&mut self, marks: &[Mark<'_>], known: &[KnownWrites]) -> Validity {
+        let none = KnownWrites::default();
+        marks.iter().enumerate().try_for_each(|(index, mark)| self.mark(*mark, known.get(index).unwrap_or(&none)))
+    }
+
+    /// Compares timestamps, for a credential from an older build, which does not record these marks.
+    pub fn no_mark_since(&mut self, marks: &[Mark<'_>], issued: Wall) -> Validity {
+        self.lacks_mark = false;
+        require(!marks.iter().any(|mark| self.view.is_marked_after(*mark, issued)), Rejection::Revoked)
+    }
+
+    /// The user exists and is enabled.
+    pub fn user(&self, name: &str, sub: Sub) -> Validity {
+        let user = self.view.user(name).ok_or(Rejection::UnknownUser)?;
+        require(user.sub == sub, Rejection::ReplacedUser)?;
+        require(!user.is_disabled, Rejection::DisabledUser)
+    }
+
+    /// The user has existed and been enabled without interruption since this record was made.
+    pub fn owner(&mut self, owner: &TokenOwner) -> Validity {
+        enforce(Mutant::ApiTokenOutlivesOwner, self.mark(Mark::UserStatus(&owner.user), &owner.status))?;
+        self.user(&owner.user, owner.sub)
+    }
+
+    /// The app was not deleted.
+    pub fn app(&self, id: &str) -> Validity {
+        require(!self.view.is_denied(status::CLIENTS, id), Rejection::DeletedApp)
+    }
+
+    /// The app with this ID was not created after the credential.
+    pub fn app_older_than(&self, id: &str, issued: Wall) -> Validity {
+        let is_newer = |app: &Client| app.creation.is_some() && issued < app.created;
+        require(!self.view.get::<Client>(id).is_some_and(is_newer), Rejection::DeletedApp)
+    }
+
+    /// The API token that created the credential was not revoked. It may have expired.
+    pub fn creating_token(&self, id: &str) -> Validity {
+        let token = StoredToken::find(self.view, id).ok_or(Rejection::UnknownApiToken)?;
+        let validity = self.view.recorded_validity(&token, self.now);
+        require(matches!(validity, Ok(()) | Err(Rejection::Expired)), Rejection::Revoked)
+    }
+
+    /// The sessions of the credential's creator were not revoked, except by the setup of a first factor. `known` has
+    /// the encoding of [`Names`]; without it, timestamps are compared.
+    pub fn creator_sessions(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
+        let known = known.map(|known| Names::from_bytes(known).unwrap_or_default());
+        let cutoffs = self.view.cutoffs(&[Subject::User(user)]);
+        let all = cutoffs.0.iter().flat_map(|names| names.0.iter());
+        let mut counted = all.filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
+        let is_known = |(author, number)| match &known {
+            Some(known) => known.0.get(author) >= number,
+            None => Hlc(number).wall() <= created,
+        };
+        require(counted.all(is_known), Rejection::Revoked)
+    }
+
+    /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`Names`].
+    pub fn creator_role(&self, user: &str, known: &[u8]) -> Validity {
+        let (known, config) = (Names::from_bytes(known).unwrap_or_default(), &self.view.config);
+        let groups = [&config.admin_group, &config.helper_group];
+        let mut writes = groups.into_iter().flat_map(|group| self.view.membership_writes(user, group));
+        require(writes.any(|dot| known.0.get(dot.replica) == dot.seq), Rejection::CreatorChanged)
+    }
+
+    /// The creator is an enabled administrator.
+    pub fn administrator(&self, user: &str, sub: Sub) -> Validity {
+        require(self.user(user, sub).is_ok() && self.view.is_admin(user), Rejection::CreatorChanged)
+    }
+}

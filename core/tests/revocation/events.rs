@@ -1,0 +1,231 @@
+//! The events that may revoke eva's credentials, and the conditions in which a node can be.
+
+use data_encoding::BASE32_NOPAD;
+use serde_json::json;
+use symbolon_core::admin::*;
+use symbolon_core::login::{NewAuthenticator, RevokeAppPasswords, SetUpAuthenticator, totp};
+use symbolon_core::oauth::TakeBack;
+use symbolon_core::replica::{self, Table};
+use symbolon_core::state::UserInvitation;
+use symbolon_core::testkit::{self, ADMINS};
+
+use self::Condition::*;
+use self::Event::*;
+use super::fixture::*;
+use crate::common::cluster::{Cluster, scope};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Event {
+    /// The control: it revokes nothing.
+    EditProfile,
+    SignOut,
+    SignOutEverywhere,
+    ChangePassword,
+    FactorReset,
+    FirstFactor,
+    Disable,
+    Delete,
+    LoseRole,
+    ChangeEmail,
+    Deny,
+    RevokeAccess,
+    DeleteApp,
+    RevokePasswords,
+    RevokeTokens,
+    RevokeInvitations,
+    EndAllSessions,
+    AcceptBackup,
+    AcceptClock,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    Healthy,
+    Partitioned,
+    StoreFailed,
+    Expelled,
+    Left,
+    Unconfirmed,
+    CatchingUp,
+    ClockOutvoted,
+}
+
+impl Event {
+    pub const ALL: &[Event] = &[
+        EditProfile,
+        SignOut,
+        SignOutEverywhere,
+        ChangePassword,
+        FactorReset,
+        FirstFactor,
+        Disable,
+        Delete,
+        LoseRole,
+        ChangeEmail,
+        Deny,
+        RevokeAccess,
+        DeleteApp,
+        RevokePasswords,
+        RevokeTokens,
+        RevokeInvitations,
+        EndAllSessions,
+        AcceptBackup,
+        AcceptClock,
+    ];
+
+    pub fn apply(self, fixture: &mut Fixture) {
+        let (name, node) = (|| "eva".to_owned(), fixture.probe(fixture.node));
+        match self {
+            EditProfile => fixture.must(EditUser { name: name(), profile: json!({ "name": "Eva" }), password: None }),
+            SignOut => {
+                fixture.sessions.clone().into_iter().for_each(|sid| fixture.must(EndSession { sid, expires: None }))
+            }
+            SignOutEverywhere => fixture.must(EndSessions { user: name() }),
+            ChangePassword => set_password(fixture, "another password"),
+            FactorReset => _ = fixture.must(ResetFactors { name: name() }),
+            FirstFactor => add_authenticator(fixture),
+            Disable => fixture.must(SetDisabled { name: name(), disabled: true }),
+            Delete => fixture.must(DeleteUser { name: name() }),
+            LoseRole => {
+                set_role(fixture, false);
+                // For its first minute, a link whose creator has no role gets 503.
+                fixture.cluster().run_ms(60_000);
+            }
+            ChangeEmail => set_email(fixture, "other@example.org"),
+            Deny => set_denials(fixture, true),
+            RevokeAccess => {
+                APPS.into_iter().for_each(|app| fixture.ask(TakeBack { user: name(), client: app.into() }))
+            }
+            DeleteApp => APPS.into_iter().for_each(|app| fixture.must(DeleteClient { id: app.into() })),
+            RevokePasswords => fixture.must(RevokeAppPasswords { user: name(), id: None }),
+            RevokeTokens => node
+                .view
+                .active_tokens(node.now.wall)
+                .for_each(|(id, _)| fixture.must(RevokeApiToken { id: id.into() })),
+            RevokeInvitations => {
+                for (id, _) in node.view.all::<UserInvitation>("") {
+                    fixture.must(RevokeInvitation { id: id.to_string() });
+                }
+                for invitation in node_invitations(&node.view, node.now.wall, &node.crypto) {
+                    fixture.must(RevokeNodeInvitation { id: invitation.id });
+                }
+            }
+            EndAllSessions => _ = fixture.must(EndEverything),
+            AcceptBackup => {
+                fixture.restart(|cluster| (0..cluster.nodes.len()).for_each(|place| restore(cluster, place)));
+                fixture.cluster().run_ms(20_000);
+                fixture.must(AcceptDatabase);
+                fixture.cluster().run_ms(40_000);
+            }
+            AcceptClock => accept_clock(fixture),
+        }
+        fixture.world.settle();
+    }
+
+    /// Restores the earlier state as far as an administrator can.
+    pub fn undo(self, fixture: &mut Fixture) {
+        match self {
+            ChangePassword => set_password(fixture, PASSWORD),
+            Disable => fixture.must(SetDisabled { name: "eva".into(), disabled: false }),
+            Delete => fixture.add_user("eva", &[ADMINS]),
+            LoseRole => set_role(fixture, true),
+            ChangeEmail => set_email(fixture, "eva@example.org"),
+            Deny => set_denials(fixture, false),
+            DeleteApp => APPS.into_iter().for_each(|app| fixture.add_app(app)),
+            _ => {}
+        }
+        fixture.world.settle();
+    }
+}
+
+fn set_password(fixture: &mut Fixture, password: &str) {
+    fixture.must(EditUser {
+        name: "eva".into(),
+        profile: json!({}),
+        password: Some(Password::Hash(password.into())),
+    });
+}
+
+fn set_email(fixture: &mut Fixture, address: &str) {
+    fixture.must(EditUser { name: "eva".into(), profile: json!({ "email": address }), password: None });
+}
+
+fn set_role(fixture: &mut Fixture, belongs: bool) {
+    fixture.must(SetMembership { user: "eva".into(), group: ADMINS.into(), belongs });
+}
+
+fn set_denials(fixture: &mut Fixture, denied: bool) {
+    for app in APPS {
+        fixture.must(SetDenial { user: "eva".into(), client: app.into(), denied, by: "operator".into() });
+    }
+}
+
+pub fn add_authenticator(fixture: &mut Fixture) {
+    let mut session = fixture.sign_in().session;
+    session.amr.push("mfa".into());
+    let started = fixture.must(SetUpAuthenticator { session: session.clone() });
+    let secret = BASE32_NOPAD.decode(started.secret.as_bytes()).expect("base32");
+    let code = totp::code(&secret, fixture.cluster().now(0).wall);
+    fixture.must(NewAuthenticator { session, hidden: started.hidden, code });
+}
+
+/// Marks a stopped node's database as restored from a backup.
+fn restore(cluster: &mut Cluster, place: usize) {
+    let meta = testkit::rows(&cluster.nodes[place].disk).find(|row| row.table == Table::Meta).expect("it has booted");
+    let restored = meta.put_back(cluster.now(place).wall).expect("a meta row");
+    testkit::write(&mut cluster.nodes[place].disk, vec![restored]);
+}
+
+/// All clocks run three days fast, so that revocations are purged early, and the operator accepts their correction.
+fn accept_clock(fixture: &mut Fixture) {
+    fixture.restart(|cluster| cluster.nodes.iter_mut().for_each(|node| node.skew_ms = 3 * DAY_MS as i64));
+    let cluster = fixture.cluster();
+    cluster.run_ms(20_000);
+    (0..cluster.nodes.len()).for_each(|place| cluster.kill(place));
+    for place in 0..cluster.nodes.len() {
+        cluster.nodes[place].skew_ms = 0;
+        cluster.boot(place).expect("an intact disk");
+        cluster.handle(place, replica::Event::AcceptClock);
+    }
+    cluster.run_ms(40_000);
+}
+
+impl Condition {
+    pub const ALL: &[Condition] =
+        &[Healthy, Partitioned, StoreFailed, Expelled, Left, Unconfirmed, CatchingUp, ClockOutvoted];
+    /// The node, of three, that is in the condition.
+    pub const NODE: usize = 2;
+
+    pub fn serves(self) -> bool {
+        matches!(self, Healthy | Partitioned)
+    }
+
+    pub fn cause(self, fixture: &mut Fixture) {
+        const NODE: usize = Condition::NODE;
+        let cluster = fixture.cluster();
+        match self {
+            Healthy => {}
+            Partitioned => (0..NODE).for_each(|peer| cluster.split(peer, NODE, true)),
+            StoreFailed => {
+                cluster.nodes[NODE].disk_blocked = true;
+                cluster.begin(NODE, scope("unwritten"), None);
+                cluster.handle(NODE, replica::Event::WriteFailed { reason: "the disk is full".into() });
+            }
+            Expelled => fixture.world.expel(0, NODE),
+            Left => assert!(fixture.world.leave(NODE)),
+            Unconfirmed | CatchingUp | ClockOutvoted => {
+                cluster.kill(NODE);
+                match self {
+                    ClockOutvoted => cluster.nodes[NODE].skew_ms = 60_000,
+                    _ => cluster.silent.extend((0..NODE).map(|peer| (peer, NODE))),
+                }
+                if self == Unconfirmed {
+                    restore(cluster, NODE);
+                }
+                cluster.boot(NODE).expect("an intact disk");
+            }
+        }
+        // A node waits only briefly for peers that do not respond.
+        fixture.cluster().run_ms(if self == CatchingUp { 10 } else { 20_000 });
+    }
+}

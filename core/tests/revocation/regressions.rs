@@ -1,0 +1,256 @@
+//! Rules of revocation that need more than one event, or concern one endpoint.
+
+use serde_json::{Value, json};
+use symbolon_core::admin::*;
+use symbolon_core::apps::forward_auth::{SignOutAtSite, SiteSignOut};
+use symbolon_core::ask::{Actor, Change, Context, Outcome, Question};
+use symbolon_core::config::{Config, Registration, Upstream};
+use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, LogInFromUpstream, Session, Vouched};
+use symbolon_core::oauth::{LogOutByRefreshToken, TakeBack};
+use symbolon_core::state::{ApiToken, Capability, Client, Consent, Origin, Subject};
+use symbolon_core::testkit::USER;
+
+use super::credentials::Response::*;
+use super::credentials::*;
+use super::events::{Event, add_authenticator};
+use super::fixture::*;
+use crate::oauth_fixture::flow::present;
+use crate::oauth_fixture::{SECRET, basic, claims};
+
+/// Makes changes that no request of this build makes.
+struct Write(Vec<Change>);
+
+impl Question for Write {
+    type Answer = ();
+
+    const NAME: &'static str = "write";
+
+    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
+        Outcome::Done { answer: (), changes: self.0.clone() }
+    }
+}
+
+impl Fixture {
+    fn put<T: symbolon_core::state::Member>(&mut self, id: &str, value: &T) {
+        self.ask(Write(vec![Change::put(id, value).expect("a valid value")]));
+    }
+
+    fn configure(&mut self, place: usize, change: impl FnOnce(&mut Config)) {
+        self.restart(|cluster| change(std::sync::Arc::make_mut(&mut cluster.nodes[place].config)));
+        self.cluster().run_ms(10_000);
+    }
+
+    fn responses<const N: usize>(&self, credentials: &[Presenter; N]) -> [Response; N] {
+        credentials.each_ref().map(|present| present(&self.probe(0)))
+    }
+}
+
+#[test]
+fn cutoff_from_an_older_build_becomes_permanent() {
+    let f = &mut Fixture::new(1);
+    let revoked = [api_token(f, "eva"), consent(f), app_password(f)];
+    f.ask(Write(vec![Change::cut_off(Subject::Everybody)]));
+    let later = [api_token(f, "eva"), mcp_consent(f), app_password(f)];
+    f.pass_days(35);
+    assert_eq!((f.responses(&revoked), f.responses(&later)), ([Rejected; 3], [Accepted; 3]));
+}
+
+#[test]
+fn late_consent_stays_revoked_after_app_passwords_are_revoked() {
+    for is_from_older_build in [false, true] {
+        let f = &mut Fixture::new(1);
+        let (given, id) = ([consent(f)], Consent::id("eva", "web"));
+        let mut record = f.probe(0).view.get::<Consent>(&id).expect("it is stored").clone();
+        record.marks.take_if(|_| is_from_older_build);
+        f.put(&id, &record);
+        f.world.settle();
+        Event::RevokePasswords.apply(f);
+        assert_eq!(f.responses(&given), [Accepted]);
+        Event::SignOutEverywhere.apply(f);
+        Event::RevokePasswords.apply(f);
+        f.pass_days(35);
+        f.put(&id, &record);
+        assert_eq!(f.responses(&given), [Rejected]);
+    }
+}
+
+#[test]
+fn first_factor_revives_no_link_and_its_replacement_ends_links() {
+    let f = &mut Fixture::new(1);
+    let earlier = [link(f, "jan", eva()), user_invitation(f, eva())];
+    Event::SignOutEverywhere.apply(f);
+    let later = [link(f, "jan", eva()), user_invitation(f, eva())];
+    add_authenticator(f);
+    assert_eq!((f.responses(&earlier), f.responses(&later)), ([Rejected; 2], [Accepted; 2]));
+    f.cluster().run_ms(60_000);
+    add_authenticator(f);
+    assert_eq!(f.responses(&later), [Rejected; 2]);
+}
+
+#[test]
+fn only_a_transfer_by_another_administrator_releases_a_token_from_its_creator() {
+    let other = || Actor::User(USER.into());
+    for (by, owner, survives) in
+        [(eva(), "ben", false), (other(), "ben", true), (other(), USER, true), (Actor::Operator, USER, true)]
+    {
+        let mut fixture = Fixture::new(1);
+        fixture.add_user("ben", &[symbolon_core::testkit::ADMINS]);
+        let CreatedApiToken { id, token } = fixture.api_token(USER, 1);
+        fixture.must(TransferApiToken { id, owner: owner.into(), by });
+        Event::Delete.apply(&mut fixture);
+        assert_eq!(fixture.ask(AuthenticateApiToken { token }).is_ok(), survives);
+    }
+}
+
+#[test]
+fn links_of_an_expired_token_survive_a_full_list() {
+    let f = &mut Fixture::new(1);
+    let script = f.script();
+    f.restart(|cluster| cluster.elapsed_ms += DAY_MS - 60_000);
+    f.world.settle();
+    let links = [link(f, "jan", script.clone()), user_invitation(f, script)];
+    f.cluster().run_ms(60_000);
+    for _ in 0..MAX_INACTIVE_TOKENS + 2 {
+        let id = f.api_token("eva", 1).id;
+        f.must(RevokeApiToken { id });
+    }
+    assert_eq!(f.responses(&links), [Accepted; 2]);
+}
+
+#[test]
+fn expired_tokens_are_limited_in_number_and_age() {
+    let mut fixture = Fixture::new(1);
+    let (id, limit) = (fixture.api_token("eva", 1).id, MAX_INACTIVE_TOKENS + MAX_RECENTLY_EXPIRED_TOKENS);
+    let token = fixture.probe(0).view.merged_token(&id).expect("it is stored");
+    let copy = |number| Change::put(format!("{number:016x}"), &token).expect("a valid token");
+    fixture.ask(Write((0..limit).map(copy).collect()));
+    for (days, kept) in [(2, limit), (30, MAX_INACTIVE_TOKENS)] {
+        fixture.pass_days(days);
+        fixture.api_token("eva", 1);
+        assert_eq!(fixture.probe(0).view.all::<ApiToken>("").count(), kept + 1);
+    }
+}
+
+#[test]
+fn deleted_user_registers_no_app() {
+    let mut fixture = Fixture::new(1);
+    fixture.configure(0, |config| config.registration = Registration::Token);
+    let token = fixture.tokens("web", "register_clients").access_token;
+    let register = || Register::new(json!({ "redirect_uris": ["https://new.example/back"] }), Some(token.clone()));
+    fixture.must(register());
+    Event::Delete.apply(&mut fixture);
+    assert_eq!(fixture.ask(register()).map_err(|error| error.error), Err("invalid_token"));
+}
+
+#[test]
+fn revoked_refresh_token_ends_no_session() {
+    let mut fixture = Fixture::new(1);
+    let form = format!("refresh_token={}", fixture.tokens("web", "openid").refresh_token.expect("a token").as_str());
+    let web = fixture.probe(0).view.get::<Client>("web").expect("it exists").clone();
+    fixture.put("web", &Client { keycloak_realm: Some("acme".into()), ..web });
+    let log_out = |node: Probe| node.ask(LogOutByRefreshToken(present(&basic("web", SECRET), &form)));
+    log_out(fixture.probe(0)).expect("a valid token");
+    Event::Deny.apply(&mut fixture);
+    assert_eq!(log_out(fixture.probe(0)).map_err(|error| error.error), Err("invalid_grant"));
+}
+
+#[test]
+fn revoked_site_cookie_ends_no_session() {
+    let mut fixture = Fixture::new(1);
+    let cookie = fixture.site_cookie();
+    let sign_out = || SignOutAtSite { headers: site_headers(Some(&cookie)) };
+    assert!(matches!(fixture.must(sign_out()), SiteSignOut::End(..)));
+    Event::Deny.apply(&mut fixture);
+    assert!(matches!(fixture.must(sign_out()), SiteSignOut::Confirm));
+}
+
+#[test]
+fn fixed_mcp_client_loses_the_scopes_that_its_server_loses() {
+    let mut fixture = Fixture::new(1);
+    let tokens = fixture.tokens("agent", "read+write");
+    for scope in [json!("read write"), json!("read"), Value::Null] {
+        fixture.must(EditClient { id: "tools".into(), profile: json!({ "scope": scope }) });
+        assert_eq!(claims(&fixture.must(refresh("agent", &tokens)).sign().access_token)["scope"], scope);
+    }
+}
+
+#[test]
+fn fixed_mcp_client_keeps_its_other_audiences_and_can_connect_again() {
+    let f = &mut Fixture::new(1);
+    // A grant records the first 16 servers, and compares timestamps for the last one.
+    let mut audience: Vec<String> = (0..17).map(|number| format!("{TOOLS}{number}")).collect();
+    for (number, url) in audience.iter().enumerate() {
+        let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
+        f.must(CreateGiven(server, Given { id: Some(format!("server{number}")), ..Given::default() }));
+    }
+    f.must(EditClient { id: "agent".into(), profile: json!({ "audience": audience }) });
+    let tokens = f.tokens("agent", "read");
+    for number in [16, 0] {
+        f.world.settle();
+        f.ask(TakeBack { user: "eva".into(), client: format!("server{number}") });
+        audience.remove(number);
+        assert_eq!(claims(&f.must(refresh("agent", &tokens)).sign().access_token)["aud"], json!(audience));
+    }
+    let again = [access_token(f, "agent", "read"), refresh_token(f, "agent", "read")];
+    assert_eq!(f.responses(&again), [Accepted; 2]);
+}
+
+fn sign_in_at_provider(fixture: &mut Fixture) -> Session {
+    let claims = [("preferred_username".to_owned(), json!("bob"))].into_iter().collect();
+    let bob = Vouched { upstream: "work".into(), subject: "1".into(), claims, authenticated: None };
+    fixture.must(LogInFromUpstream(bob)).signed_in().expect("no second factor").session
+}
+
+fn set_suspension(value: Value) -> SetPolicies {
+    SetPolicies { values: json!({ "suspend_app_passwords": value }), replaces: false, author: None }
+}
+
+#[test]
+fn app_password_is_suspended_after_30_days_without_a_provider_sign_in() {
+    let f = &mut Fixture::new(1);
+    let work = Upstream { name: "work".into(), issuer: "https://work.example".into(), ..Upstream::default() };
+    f.configure(0, |config| config.upstreams = vec![Upstream { adds_users: true, ..work }]);
+    let session = sign_in_at_provider(f);
+    let created = f.must(CreateAppPassword { session, client: "mail".into(), name: "phone".into(), lifetime: None });
+    let denial = |node: Probe| node.view.check_app_password("mail", "bob", &created.password, node.now.wall).err();
+    for _ in 0..2 {
+        sign_in_at_provider(f);
+        f.pass_days(29);
+        assert_eq!(denial(f.probe(0)), None);
+        f.pass_days(1);
+        assert_eq!(denial(f.probe(0)), Some(AppPasswordDenial::ProviderSignInRequired));
+    }
+    f.must(set_suspension(json!(false)));
+    assert_eq!(denial(f.probe(0)), None);
+    f.must(set_suspension(Value::Null));
+    assert!(denial(f.probe(0)).is_some());
+    assert_eq!(f.probe(0).view.stored_policies().count(), 0, "a default excludes no older build");
+}
+
+#[test]
+fn upgraded_cluster_suspends_app_passwords_only_on_request_and_without_older_members() {
+    let f = &mut Fixture::new(2);
+    f.put(USER, &Origin { policy_defaults: None });
+    f.configure(1, |config| config.without.capabilities = [Capability::APP_PASSWORD_SUSPENSION.0].into());
+    assert!(f.ask(set_suspension(json!(true))).is_err());
+    f.configure(1, |config| config.without.capabilities.clear());
+    assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(false));
+    f.must(set_suspension(json!(true)));
+    assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(true));
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn each_mutant_fails_its_test() {
+    use symbolon_core::mutants::Mutant::*;
+
+    use crate::common::noticed::notices;
+
+    notices(OnlyAppPasswordsSwept, cutoff_from_an_older_build_becomes_permanent);
+    notices(PrunedTokenEndsLinks, links_of_an_expired_token_survive_a_full_list);
+    notices(RegistrationIgnoresUser, deleted_user_registers_no_app);
+    notices(RevokedRefreshTokenSignsOut, revoked_refresh_token_ends_no_session);
+    notices(RevokedSiteCookieSignsOut, revoked_site_cookie_ends_no_session);
+    notices(FixedMcpClientKeepsScope, fixed_mcp_client_loses_the_scopes_that_its_server_loses);
+    notices(AppPasswordOutlivesProvider, app_password_is_suspended_after_30_days_without_a_provider_sign_in);
+}

@@ -1,0 +1,209 @@
+//! Every kind of credential, after every event, on a node in every condition. The expectations are those of the table
+//! in docs/concepts/revocation.md.
+
+use symbolon_core::ask::Actor;
+use symbolon_core::state::{CredentialKind, View};
+use symbolon_core::testkit::USER;
+
+use super::credentials::*;
+use super::events::Event::*;
+use super::events::{Condition, Event};
+use super::fixture::{Fixture, Probe, eva};
+
+const CLUSTER: &[Event] = &[EndAllSessions, AcceptBackup, AcceptClock];
+const ACCOUNT: &[Event] = &[Disable, Delete];
+const SESSIONS: &[Event] = &[SignOutEverywhere, ChangePassword, FactorReset];
+const APP: &[Event] = &[Deny, RevokeAccess, DeleteApp];
+/// Lifetimes, in days. `SHORT` stands for any that ends before a cutoff does.
+const SHORT: u64 = 30;
+const UNLIMITED: u64 = u64::MAX;
+
+struct Row {
+    name: &'static str,
+    lifetime_days: u64,
+    revoked_by: Vec<Event>,
+    present: Presenter,
+}
+
+/// Issues the credentials of one kind. The match is exhaustive, so a new kind does not compile without a row.
+fn rows(kind: CredentialKind, f: &mut Fixture) -> Vec<Row> {
+    let row = |name, lifetime_days, events: &[&[Event]], present| Row {
+        name,
+        lifetime_days,
+        revoked_by: events.concat(),
+        present,
+    };
+    let owned: &[Event] = &[CLUSTER, ACCOUNT].concat();
+    let user: &[Event] = &[owned, SESSIONS, &[FirstFactor]].concat();
+    let created: &[Event] = &[owned, SESSIONS, &[LoseRole]].concat();
+    let (listed, token): (&[Event], &[Event]) = (&[RevokeInvitations], &[RevokeTokens]);
+    match kind {
+        CredentialKind::Session => vec![row("session", SHORT, &[user, &[SignOut]], session(f))],
+        CredentialKind::SignInTicket => vec![row("ticket", SHORT, &[user], ticket(f))],
+        CredentialKind::TrustedBrowser => vec![row("trusted browser", SHORT, &[user], trusted_browser(f))],
+        CredentialKind::KnownBrowser => vec![row("known browser", UNLIMITED, &[user], known_browser(f))],
+        CredentialKind::SiteCookie => vec![row("site cookie", SHORT, &[user, APP, &[SignOut]], site_cookie(f))],
+        CredentialKind::Grant => vec![
+            row("refresh token", SHORT, &[user, APP, &[SignOut]], refresh_token(f, "web", "openid")),
+            row("offline token", SHORT, &[user, APP], refresh_token(f, "web", "openid+offline_access")),
+            row("MCP refresh token", SHORT, &[user, APP, &[SignOut]], refresh_token(f, "agent", "read")),
+        ],
+        CredentialKind::AccessToken => vec![
+            row("access token", SHORT, &[user, APP], access_token(f, "web", "openid")),
+            row("MCP access token", SHORT, &[user, APP], access_token(f, "agent", "read")),
+        ],
+        CredentialKind::Consent => vec![
+            row("consent", UNLIMITED, &[user, APP], consent(f)),
+            row("MCP consent", UNLIMITED, &[user, APP], mcp_consent(f)),
+        ],
+        CredentialKind::AppPassword => {
+            vec![row("app password", UNLIMITED, &[user, APP, &[RevokePasswords]], app_password(f))]
+        }
+        CredentialKind::LdapBinding => vec![row("LDAP binding", UNLIMITED, &[user, APP], ldap_binding(f))],
+        CredentialKind::ApiToken => vec![
+            row("own API token", 366, &[owned, token], api_token(f, "eva")),
+            row("API token for another owner", 366, &[owned, token], api_token(f, USER)),
+        ],
+        CredentialKind::Link => vec![
+            row("link for eva", SHORT, &[user], link(f, "eva", Actor::Operator)),
+            row("link by eva", SHORT, &[created], link(f, "jan", eva())),
+            row("link by a script", SHORT, &[created, token], by_script(f, |f, script| link(f, "jan", script))),
+        ],
+        CredentialKind::EmailLink => vec![row("email link", SHORT, &[user, &[ChangeEmail]], email_link(f))],
+        CredentialKind::UserInvitation => vec![
+            row("invitation by eva", SHORT, &[created, listed], user_invitation(f, eva())),
+            row("invitation by a script", SHORT, &[created, listed, token], by_script(f, user_invitation)),
+            row("invitation from a host", SHORT, &[CLUSTER, listed], user_invitation(f, Actor::Operator)),
+        ],
+        CredentialKind::NodeInvitation => {
+            // The fast clock expires it.
+            let recovery = &[AcceptBackup, AcceptClock];
+            vec![
+                row("node invitation by eva", SHORT, &[owned, listed], node_invitation(f, eva())),
+                row("node invitation by a script", SHORT, &[owned, listed, token], by_script(f, node_invitation)),
+                row("node invitation from a host", SHORT, &[recovery, listed], node_invitation(f, Actor::Operator)),
+            ]
+        }
+    }
+}
+
+fn issue_all(fixture: &mut Fixture) -> Vec<Row> {
+    let all = CredentialKind::ALL.iter().flat_map(|kind| rows(*kind, fixture)).collect();
+    fixture.world.settle();
+    all
+}
+
+/// Brings a real replica into a condition, checks its responses to valid credentials, and returns its view.
+fn view_in(condition: Condition) -> View {
+    let mut fixture = Fixture::new(3);
+    let rows = issue_all(&mut fixture);
+    condition.cause(&mut fixture);
+    let node = fixture.probe(Condition::NODE);
+    let expected = if condition.serves() { Response::Accepted } else { Response::Unavailable };
+    for row in rows {
+        assert_eq!((row.present)(&node), expected, "{} on a node that is {condition:?}", row.name);
+    }
+    node.view
+}
+
+/// A node with the data of `healthy` and the condition of another view. Most conditions are irreversible, so real
+/// replicas would need a new cluster for each combination.
+fn combined(healthy: Probe, condition: &View) -> Probe {
+    let View { read, cells, aliases, settings, entries, token_keys, signer, wrapping, .. } = healthy.view;
+    let view = View { read, cells, aliases, settings, entries, token_keys, signer, wrapping, ..condition.clone() };
+    Probe { view, ..healthy }
+}
+
+/// The responses after an event that differ from the table. The event happens on another node than the one that is asked.
+fn deviations(event: Event, conditions: &[(Condition, View)]) -> Vec<String> {
+    let (mut fixture, mut found) = (Fixture::new(3), Vec::new());
+    let rows = issue_all(&mut fixture);
+    let mut check = |fixture: &Fixture, when: &str, day: u64| {
+        let healthy = || fixture.probe(Condition::NODE);
+        let others = conditions.iter().map(|(condition, view)| (*condition, combined(healthy(), view)));
+        for (condition, node) in others.chain([(Condition::Healthy, healthy())]) {
+            for row in &rows {
+                let expected = match row.revoked_by.contains(&event) || day > row.lifetime_days {
+                    _ if !condition.serves() => Response::Unavailable,
+                    true => Response::Rejected,
+                    false => Response::Accepted,
+                };
+                let response = (row.present)(&node);
+                // A request for an unknown app is refused before its credential is read.
+                let lacks_app = event == DeleteApp && when == "immediately" && row.name.ends_with("consent");
+                if response != expected && !(lacks_app && response == Response::Rejected) {
+                    found.push(format!("{}: {response:?} after {event:?}, {when}, {condition:?}", row.name));
+                }
+            }
+        }
+    };
+    event.apply(&mut fixture);
+    check(&fixture, "immediately", 0);
+    event.undo(&mut fixture);
+    check(&fixture, "undone", 0);
+    fixture.pass_days(35);
+    check(&fixture, "day 35", 35);
+    fixture.pass_days(365);
+    check(&fixture, "day 400", 400);
+    found
+}
+
+#[test]
+fn every_credential_follows_the_table_after_every_event_in_every_condition() {
+    let conditions: Vec<_> = Condition::ALL.iter().map(|condition| (*condition, view_in(*condition))).collect();
+    let found: Vec<String> = Event::ALL.iter().flat_map(|event| deviations(*event, &conditions)).collect();
+    assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+/// A node issues credentials while it is isolated from an event, and returns after `days`.
+fn deviations_after_isolation(event: Event, days: u64) -> Vec<String> {
+    let mut fixture = Fixture::new(3);
+    Condition::Partitioned.cause(&mut fixture);
+    event.apply(&mut fixture);
+    event.undo(&mut fixture);
+    fixture.node = Condition::NODE;
+    // An isolated node redeems no codes.
+    let kinds = CredentialKind::ALL
+        .iter()
+        .filter(|kind| !matches!(kind, CredentialKind::Grant | CredentialKind::AccessToken));
+    let rows: Vec<Row> = kinds.flat_map(|kind| rows(*kind, &mut fixture)).collect();
+    fixture.pass_days(days);
+    fixture.cluster().cut.clear();
+    fixture.cluster().run_ms(61_000);
+    let nodes = [0, Condition::NODE].map(|place| fixture.probe(place));
+    let deviates = |row: &&Row| {
+        let is_valid = !row.revoked_by.contains(&event) && days <= row.lifetime_days;
+        nodes.iter().any(|node| (row.present)(node) != if is_valid { Response::Accepted } else { Response::Rejected })
+    };
+    rows.iter().filter(deviates).map(|row| format!("{}: {event:?}, {days} days", row.name)).collect()
+}
+
+#[test]
+fn revocation_covers_credentials_from_a_node_that_returns_later() {
+    let events = [ACCOUNT, APP, &[SignOutEverywhere, RevokePasswords, EndAllSessions]].concat();
+    let cases = events.into_iter().map(|event| (event, 90)).chain([(Disable, 0), (EndAllSessions, 0)]);
+    let found: Vec<String> = cases.flat_map(|(event, days)| deviations_after_isolation(event, days)).collect();
+    assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+#[cfg(feature = "mutants")]
+#[test]
+fn table_catches_each_mutant_in_its_row() {
+    use symbolon_core::mutants::Mutant::*;
+    use symbolon_core::mutants::plant;
+
+    for (mutant, event, is_isolated, row) in [
+        (ClusterRevocationExpires, EndAllSessions, true, "own API token"),
+        (ConsentRevocationExpires, EndAllSessions, true, "consent"),
+        (AccessRevocationExpires, RevokeAccess, true, "app password"),
+        (FixedMcpClientOutlivesRevocation, RevokeAccess, false, "MCP access token"),
+        (ApiTokenOutlivesCreator, Delete, false, "API token for another owner"),
+        (NodeInvitationOutlivesCreator, RevokeTokens, false, "node invitation by a script"),
+        (FirstFactorEndsLinks, FirstFactor, false, "link by eva"),
+    ] {
+        plant(Some(mutant));
+        let found = if is_isolated { deviations_after_isolation(event, 90) } else { deviations(event, &[]) };
+        plant(None);
+        assert!(found.iter().any(|line| line.starts_with(row)), "{mutant:?}: {found:?}");
+    }
+}

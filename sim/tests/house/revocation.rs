@@ -1,0 +1,100 @@
+//! Checks that the product has one validator and one way to revoke. The primitives are public, so the compiler cannot.
+
+use crate::source::{self, Source};
+use crate::{Finding, lines, uphold};
+
+/// Code that only some files may contain.
+struct Rule {
+    /// The restricted code, without whitespace.
+    patterns: &'static [&'static str],
+    /// The permitted files or folders, below `core/src/`.
+    permitted: &'static [&'static str],
+    remedy: &'static str,
+}
+
+const VALIDATE: &str = "implement `Revocable` for the credential, and call `View::check`";
+const REVOKE: &str = "call `Change::revoke`, with a new `Revocation` if none fits";
+
+const RULES: &[Rule] = &[
+    Rule {
+        patterns: &[".voids(", "::voids", ".has_cutoff_after(", "::has_cutoff_after"],
+        // Recovery compares acceptances, which concern the node's keys and not a credential.
+        permitted: &["state/validity.rs", "replica/recovery.rs"],
+        remedy: VALIDATE,
+    },
+    Rule {
+        patterns: &["state.is_over(", "view.is_over(", ".contains(&EntryId::session(", ".contains(&EntryId::token("],
+        // Session lists are informational, and the password login detects reuse in entries of the same kind.
+        permitted: &["state/validity.rs", "state/listed.rs", "oauth/password_login.rs"],
+        remedy: VALIDATE,
+    },
+    Rule {
+        patterns: &[".recorded_validity("],
+        permitted: &["state/", "login/session.rs", "oauth/verify.rs", "admin/node_invitations.rs"],
+        remedy: "call `View::check`, which also requires that the node may validate",
+    },
+    Rule {
+        patterns: &["verify::verify", "oauth::verify", "verify(on.state,", "verify(view,", "Presented::read("],
+        // Registration has a mutant that skips the user.
+        permitted: &["oauth/verify.rs", "oauth/person.rs", "oauth/revoke.rs", "admin/register.rs"],
+        remedy: "call `validate_access_token`, which also checks the token's user",
+    },
+    Rule {
+        patterns: &[
+            "Change::cut_off",
+            "::end_all_of",
+            "::end_app_passwords",
+            "::end_api_tokens_of",
+            "::end_all_api_tokens",
+            "::mark_cell(",
+            "::reset_cell(),",
+            "deny(status::API_TOKENS",
+            "deny(status::APP_PASSWORDS",
+            "deny(status::INVITATIONS",
+            ".revoked_value(",
+        ],
+        permitted: &["ask/revoke.rs"],
+        remedy: REVOKE,
+    },
+    Rule {
+        patterns: &["Change::CutOff", ".cut_off(", ".cut_off_for_first_factor(", "Names::one("],
+        permitted: &["ask/revoke.rs", "ask/change.rs", "replica/revoke.rs", "replica/ask.rs"],
+        remedy: REVOKE,
+    },
+];
+
+fn bypasses(sources: &[Source]) -> Vec<Finding> {
+    let is_product = |source: &&Source| {
+        source.is_rust()
+            && ["core/src/", "node/src/", "node/server/src/"].iter().any(|root| source.path.starts_with(root))
+    };
+    let mut findings = Vec::new();
+    for source in sources.iter().filter(is_product) {
+        // The formatter may break a call anywhere, so whitespace is ignored.
+        let (offsets, code): (Vec<usize>, String) =
+            source.code.char_indices().filter(|(_, c)| c.is_ascii_graphic()).unzip();
+        let path = source.path.strip_prefix("core/src/").unwrap_or(&source.path);
+        for rule in RULES.iter().filter(|rule| !rule.permitted.iter().any(|permitted| path.starts_with(permitted))) {
+            for (at, pattern) in rule.patterns.iter().flat_map(|pattern| code.match_indices(pattern)) {
+                let line = source::line_of(&source.code, offsets[at]);
+                findings.push(Finding::new(&source.path, line, format!("`{pattern}` is used here"), rule.remedy));
+            }
+        }
+    }
+    findings
+}
+
+#[test]
+fn nothing_bypasses_the_validator_or_revoke() {
+    uphold("revocation::nothing_bypasses_the_validator_or_revoke", &bypasses(source::project()));
+}
+
+#[test]
+fn a_bypass_is_found() {
+    let code = "// view.voids(a, b)\nview.voids(a, b);\nChange::deny(\n    status::API_TOKENS, id);\n";
+    let found_in = |path| lines(&bypasses(&[Source::new(path, code)]));
+    assert_eq!(found_in("core/src/apps/new.rs"), [2, 3]);
+    assert_eq!(found_in("node/server/src/state/validity.rs"), [2, 3]);
+    assert_eq!(found_in("core/src/state/validity.rs"), [3]);
+    assert_eq!(found_in("core/tests/new.rs"), [0; 0]);
+}
