@@ -41,10 +41,14 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
         // Node invitations are created by `Change::Invite`, and only their revocation writes the entry again.
         Change::Enter { entry, .. } => change.ends_grant() || entry.kind == EntryKind::INVITATION,
         Change::CutOff(entry) => !redundant.contains(entry),
-        Change::ReplaceWrappingKeys | Change::AcceptDatabase => true,
+        Change::CutOffForFirstFactor(_) | Change::ReplaceWrappingKeys | Change::AcceptDatabase => true,
         Change::Tell(statement) => [StatementKind::Remove, StatementKind::Reset].contains(&statement.word),
         Change::Say(kind, ..) => *kind == StatementKind::Remove,
-        Change::AddWrappingKey(_) | Change::Pin(_) | Change::Invite(_) | Change::RotateSigningKey => false,
+        Change::AddWrappingKey(_)
+        | Change::Pin(_)
+        | Change::Invite(_)
+        | Change::Resume(_)
+        | Change::RotateSigningKey => false,
     })
 }
 

@@ -8,6 +8,7 @@ mod profile;
 
 use serde_json::{Map, Value};
 
+use super::app_password::provider::record_sign_in;
 use super::directory::{DirectoryStatus, standing};
 use super::second::{self, Passed};
 use super::session::{Session, amr};
@@ -180,6 +181,9 @@ pub(super) fn let_in(
         DirectoryStatus::Ask(work) => return Err(Stop::Work(work)),
         DirectoryStatus::Silent => return Err(UpstreamFault::NotReady.into()),
     });
+    if let Some(owner) = known.filter(|_| !is_directory(on.state, upstream)) {
+        changes.extend(record_sign_in(on, &id, owner));
+    }
     let passed = match second::admit(on, &user, sub, first) {
         Ok(Passed::In(new)) => second::backdate(on, new, who.authenticated).ok().map(Passed::In),
         Ok(Passed::Half(_)) if who.authenticated.is_some() && !on.state.must_enrol(&user) => {

@@ -6,12 +6,12 @@ use std::time::Duration;
 use super::Replica;
 use super::boot::fresh_incarnation;
 use super::parts::{MAX_ENTRY_AHEAD, is_confirmed};
-use crate::ask::Change;
+use crate::ask::Revocation;
 use crate::config::{CUTOFF_TTL, FRAME_WINDOW};
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, EntryKind, Names, Subject};
+use crate::state::{EntryId, EntryKind, FIRST_FACTOR_AUTHOR, Names};
 use crate::time::{Now, Wall};
 
 impl Replica {
@@ -65,7 +65,7 @@ impl Replica {
         self.gossip.peers.values_mut().for_each(|peer| peer.refuse_clock(false));
         if !self.journal.has_failed() && self.is_premature(self.journal.deleted_until()) {
             self.journal.lower_purge_mark(self.purge_horizon());
-            self.change(Change::cut_off(Subject::Everybody), &mut Default::default());
+            self.revoke(Revocation::Everything, self.clock.wall());
         }
         self.judge_readiness();
     }
@@ -117,7 +117,8 @@ impl Replica {
         let (entries, latest) = (self.journal.head().entries.clone(), self.clock.wall().after(CUTOFF_TTL));
         let cutoffs = EntryId::new(EntryKind::CUTOFF, [0; 16])..=EntryId::new(EntryKind::CUTOFF, [0xff; 16]);
         let own = self.keys.node();
-        let is_own = |names: Names| names.0.iter().any(|(replica, _)| replica.node == own);
+        let is_own =
+            |names: Names| names.0.iter().any(|(replica, _)| [own, FIRST_FACTOR_AUTHOR].contains(&replica.node));
         for (id, expiry) in entries.range(cutoffs) {
             if let Some(value) = entries.get(id).filter(|value| Names::read(value).is_some_and(is_own)) {
                 self.journal.add_entry(expiry.after(by).min(latest), *id, value.clone(), true);
@@ -162,20 +163,8 @@ impl Replica {
     pub(super) fn purge(&mut self) {
         if is_confirmed(&self.gossip) {
             self.journal.limit_expiries(self.journal.head().latest_stamp().after(MAX_ENTRY_AHEAD));
-            self.sweep_app_passwords();
+            self.sweep_credentials();
             self.journal.purge_entries(self.purge_horizon());
-        }
-    }
-
-    /// Removes the app passwords that a cutoff revokes. Not every cutoff comes with a permanent mark, so they could
-    /// otherwise become valid again when it is purged.
-    fn sweep_app_passwords(&mut self) {
-        if self.journal.has_failed() || self.clock.is_doubtful() || !self.upkeep.may_sweep(self.clock.wall()) {
-            return;
-        }
-        let revoked: Vec<_> = self.journal.head().cut_off_app_passwords().collect();
-        for cell in revoked {
-            self.remove(cell);
         }
     }
 }

@@ -30,6 +30,7 @@ mod recovered;
 mod recovery;
 mod release;
 mod restored_members;
+mod revoke;
 mod roster;
 mod stats;
 mod token_keys;

@@ -119,9 +119,11 @@ impl View {
         MissingData { seen: self.seen(&thing), thing, of_all: false, quorum }
     }
 
-    /// Asks for something that an authentic credential refers to.
+    /// Asks for something that an authentic credential refers to. If this node has never received it, a peer must
+    /// answer.
     pub(crate) fn referenced(&self, thing: DataKey) -> MissingData {
-        self.newer(thing).with_quorum(LookupQuorum::AtLeastOne)
+        let wanted = self.newer(thing);
+        if wanted.seen == Hlc::default() { wanted.with_quorum(LookupQuorum::AtLeastOne) } else { wanted }
     }
 
     /// Asks for newer data on whether a person may use an app. So somebody who joined a group a moment ago is not refused.

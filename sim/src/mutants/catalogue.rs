@@ -603,6 +603,9 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("An exchanged token outlives the grant of the original token.")
     .breaks("guarantee: revoking a grant revokes all tokens derived from it"),
+    bug("unready-node-validates", Core(UnreadyNodeValidates), BySeeds(0))
+        .does("A node validates tokens although it was expelled, is outvoted or cannot store changes.")
+        .breaks("guarantee: a node that knows that it is missing changes validates nothing"),
     bug("unheard-is-no", Core(UnheardIsNo), BySeeds(105))
         .does("A node that cannot reach any peer responds as if its data were current.")
         .breaks("guarantee: a node whose data may be stale returns 503"),

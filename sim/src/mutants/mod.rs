@@ -27,6 +27,7 @@ mod ldap;
 mod mcp;
 mod member;
 mod names;
+mod pending;
 mod policies;
 mod saml;
 mod settings;
@@ -37,6 +38,7 @@ use crate::worlds::quick::Planted;
 
 pub use catalogue::CATALOGUE;
 pub use member::{CatalogueEntry, Directed, Noticed};
+pub(crate) use pending::PENDING;
 
 /// The error message of builds that cannot plant bugs in the core.
 pub const NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use symbolon_core::ask::{self, AnyAnswer, AnyQuestion, Context, Details, Outcome};
-use symbolon_core::state::View;
+use symbolon_core::state::{View, WriteKind};
 
 /// Reports on the latest decision of the question that it wraps.
 #[derive(Clone, Default)]
@@ -38,6 +38,10 @@ impl AnyQuestion for Probed {
 
     fn details(&self, before: &View) -> Details {
         self.question.details(before)
+    }
+
+    fn write_kind(&self) -> WriteKind {
+        self.question.write_kind()
     }
 
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {

@@ -8,6 +8,8 @@ use crate::worlds::{Nodes, Stage};
 
 /// A node without reachable peers trusts a clock that has been stable for a minute. This leaves a margin for sampling.
 const SETTLING_MS: u64 = 59_000;
+/// Seven days, less an hour: a node measures its absence from its last write.
+const LONG_ABSENCE_MS: u64 = (7 * 24 - 1) * 3_600_000;
 
 /// The faults that can affect any node. The effects of those that are flags spread by gossip, so they may appear at any
 /// later time.
@@ -94,6 +96,7 @@ fn is_faulty(weather: &Weather) -> bool {
 fn sample_process(world: &mut WholeWorld, node: usize) {
     let (at_ms, is_up, process) = (world.at_ms, world.stays(node), world.incarnation(node));
     let (place, timeline) = (&world.places[node], &mut world.liveness.nodes[node]);
+    timeline.was_long_down |= at_ms > LONG_ABSENCE_MS && timeline.down.covers(at_ms - LONG_ABSENCE_MS);
     timeline.down.set(!is_up, at_ms);
     timeline.paused.set(world.pauses[node].is_paused(), at_ms);
     timeline.data_loss.set(place.incarnation().disk_is_another, at_ms);
