@@ -30,6 +30,7 @@ pub enum Mutant {
     LdapListsAllUsers,
     LdapUserReadsAll,
     // Revocation.
+    CutoffExpiresDuringPartition,
     ClusterRevocationExpires,
     ConsentRevocationExpires,
     AccessRevocationExpires,

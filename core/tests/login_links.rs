@@ -196,7 +196,7 @@ fn a_link_is_void_once_its_maker_may_make_none_or_its_owner_is_another() {
 /// A node answers for itself, without asking others.
 fn alone<Q: Question>(cluster: &Cluster, place: usize, question: &Q, later_ms: u64) -> Outcome<Q::Answer> {
     let (node, now) = (&cluster.nodes[place], cluster.now(place));
-    let now = Now { wall: Wall(now.wall.0 + later_ms), ..now };
+    let now = Now { wall: Wall(now.wall.0 + later_ms), tick: symbolon_core::time::Tick(now.tick.0 + later_ms) };
     question.decide(&Context { state: &node.view, known: &Known::default(), now, crypto: &node.crypto })
 }
 

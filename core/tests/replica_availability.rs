@@ -240,6 +240,29 @@ fn absence_is_measured_again_after_a_clock_correction() {
 }
 
 #[test]
+fn brief_start_does_not_interrupt_an_absence() {
+    let mut cluster = Cluster::of(2);
+    for _ in 0..2 {
+        switch_all_off(&mut cluster, 6 * DAY_MS);
+        cluster.reboot(0);
+        cluster.run_ms(3_000);
+    }
+    assert_waits(&mut cluster, 0, "long_absence");
+}
+
+#[test]
+fn resuming_after_a_suspension_survives_a_restart() {
+    let mut cluster = Cluster::of(2);
+    cluster.kill(1);
+    cluster.nodes[0].skew_ms = 9 * DAY_MS as i64;
+    cluster.run_ms(3_000);
+    assert_waits(&mut cluster, 0, "long_absence");
+    cluster.ask(0, Resume { peer: None }).expect("the node is waiting");
+    start(&mut cluster, 0);
+    assert_serves(&mut cluster, 0);
+}
+
+#[test]
 fn survivor_lone_node_and_older_database_are_not_absent() {
     let mut survivor = Cluster::of(2);
     survivor.kill(1);

@@ -171,6 +171,38 @@ fn restore_without_known_peers_warns_only_on_a_new_machine() {
 }
 
 #[test]
+fn restore_without_the_peers_file_waits_for_all_peers_or_a_named_one() {
+    let dir = directory();
+    let mut one = Member::first(&dir);
+    one.serve();
+    let [mut two, mut three] = ["n2", "n3"].map(|name| Member::joining(&dir, name));
+    for other in [&mut two, &mut three] {
+        other.serve();
+        other.wait_until_ready();
+        let joined = bootstrap(&one, other);
+        assert!(joined.status.success(), "{joined:?}");
+    }
+    let backup = at(dir.path(), "n1.tar");
+    one.run(&["backup", &backup, "--without-identity"]).expect("the backup is written");
+    (one.process, three.process) = (None, None);
+    let peers = one.home.join("identity.peers");
+    fs::remove_file(&peers).expect("the node has peers");
+    // The second restore finds a peers file, but one that was rebuilt from the backup.
+    for _ in 0..2 {
+        one.process = None;
+        one.run(&["restore", &backup, "--force"]).expect("the backup is restored");
+        one.serve();
+        one.assert_unconfirmed();
+        assert!(peers.exists() && one.run(&["status"]).expect("a status").to_string().contains("node resume --from"));
+    }
+    assert!(one.run(&["group", "add", "staff"]).is_none() && one.run(&["node", "resume"]).is_none());
+    eventually("a restriction is accepted", || one.run(&["user", "disable", "bob"]).is_some());
+    one.run(&["node", "resume", "--from", "n2"]).expect("n2 is a peer");
+    one.wait_until_ready();
+    eventually("the restriction replicates", || two.log_in("bob").status == 401);
+}
+
+#[test]
 fn like_node_revives_no_deleted_user_and_its_restore_waits_for_the_peer() {
     let dir = directory();
     let mut one = Member::first(&dir);

@@ -249,7 +249,8 @@ impl Decision for CreateApiToken {
         self.check(state, now)?;
         let unnamed = || Refusal::invalid("owner", "an API token that is created on a node's host needs an owner");
         let owner = eligible_owner(state, self.owner().ok_or_else(unnamed)?, self.role)?;
-        let creator = creator.filter(|creator| *creator != owner.user).and_then(|user| state.token_owner(user));
+        let creator = creator.and_then(|user| state.token_owner(user));
+        let former_owners = creator.iter().filter(|creator| creator.user != owner.user).cloned().collect();
         let id = format!("{:016x}", u64::from_be_bytes(*on.crypto.bytes()));
         let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(&on.crypto.bytes::<32>()[..]));
         let token = Zeroizing::new([API_TOKEN_PREFIX, &id, "_", &secret].concat());
@@ -261,7 +262,7 @@ impl Decision for CreateApiToken {
             created: now,
             expires: now.after(self.lifetime),
             owner,
-            former_owners: creator.iter().cloned().collect(),
+            former_owners,
             creator: creator.filter(|_| !mutants::on(Mutant::ApiTokenOutlivesCreator)),
             resets: state.token_resets(),
             cutoffs: state.cutoffs(&[Subject::Everybody]).to_text(),
@@ -324,7 +325,7 @@ impl Decision for TransferApiToken {
         }
         let owner = eligible_owner(state, &self.owner, token.role)?;
         // The creator stays a former owner, so a concurrent disabling still ends the token.
-        let released = token.creator.take_if(|creator| by != Some(&creator.user));
+        let released = token.creator.take_if(|creator| by != Some(&creator.user) && creator.user != owner.user);
         if released.is_none() && state.token_versions(id).all(|version| version.owner == owner) {
             return Ok(((), Vec::new()));
         }

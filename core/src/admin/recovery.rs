@@ -87,7 +87,7 @@ impl Decision for Resume {
             (Some(_), false) => "this node's database is confirmed, so --from does not apply",
             (None, false) => "this node is not waiting after a long absence",
         };
-        Err(Refusal::invalid("database", problem).into())
+        Err(Refusal::invalid("resume", problem).into())
     }
 }
 
@@ -112,7 +112,7 @@ pub(super) fn refuse_stale_no_op<T>(
     if !is_no_op || kind == WriteKind::Recovery || !state.has_stale_data() {
         return outcome;
     }
-    let problem = "the request changes nothing in this node's unconfirmed data, which may be outdated: repeat it when \
+    let problem = "the request changes nothing in this node's data, which may be outdated: repeat it when \
                    the node is ready, or use another node";
     Outcome::answer(Err(Refusal::invalid("database", problem)))
 }

@@ -30,6 +30,8 @@ pub(crate) enum Revocation<'a> {
     Access { user: &'a str, client: &'a str },
     /// Everything that was issued under an app's ID. The ID is usable afterwards, even if its app was deleted.
     App(&'a str),
+    /// The grants and tokens that name the former URL of an MCP server, but have no record of that server.
+    McpResource(&'a str),
     /// The links that were emailed to a user.
     Mailbox(&'a str),
     /// A group's place in reusable invitations.
@@ -60,6 +62,7 @@ impl Change {
             Revocation::AppPasswords(user) => Vec::from_iter(Change::end_app_passwords(user, None, state)),
             Revocation::Access { user, client } => access(user, client, state),
             Revocation::App(id) => vec![Change::reinstate(status::CLIENTS, id), Change::cut_off(Subject::Client(id))],
+            Revocation::McpResource(url) => vec![Change::cut_off(Subject::Client(url))],
             Revocation::Mailbox(user) => vec![Change::cut_off(Subject::Mailbox(user))],
             Revocation::Group(name) => vec![Change::cut_off(Subject::Group(name))],
             Revocation::ApiToken(id) => api_token(id, state),

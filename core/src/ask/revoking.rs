@@ -9,7 +9,6 @@ use crate::state::{
 /// The collections in which [`status::denied`] revokes something.
 const DENIALS: &[Collection] = &[
     status::API_TOKENS,
-    status::APP_PASSWORDS,
     status::CLIENTS,
     status::INVITATIONS,
     status::KEYS,
@@ -34,12 +33,13 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
     let clients = changes.iter().filter_map(Change::cell).filter(|cell| cell.collection == status::CLIENTS);
     let deleted = clients.filter(|cell| before.is_denied(status::CLIENTS, &cell.id));
     let redundant: Vec<_> = deleted.map(|cell| Subject::Client(&cell.id).entry()).collect();
+    let is_inviting = changes.iter().any(|change| matches!(change, Change::Invite(_)));
     changes.iter().any(|change| match change {
         Change::Put(cell, value) => restricts(cell, value, before),
         Change::Remove(cell) => GRANTS.contains(&cell.collection),
         Change::Void { entry, .. } => [EntryKind::TOKEN, EntryKind::SESSION].contains(&entry.kind),
-        // Node invitations are created by `Change::Invite`, and only their revocation writes the entry again.
-        Change::Enter { entry, .. } => change.ends_grant() || entry.kind == EntryKind::INVITATION,
+        // Unless a node invitation is being created, only a revocation writes its entries.
+        Change::Enter { entry, .. } => change.ends_grant() || (entry.kind == EntryKind::INVITATION && !is_inviting),
         Change::CutOff(entry) => !redundant.contains(entry),
         Change::CutOffForFirstFactor(_) | Change::ReplaceWrappingKeys | Change::AcceptDatabase => true,
         Change::Tell(statement) => [StatementKind::Remove, StatementKind::Reset].contains(&statement.word),
@@ -55,7 +55,7 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
 fn restricts(cell: &CellId, value: &Value, before: &View) -> bool {
     let app_exists = || before.get::<Client>(&cell.id).is_some();
     match cell.collection {
-        AppDenial::COLLECTION => true,
+        AppDenial::COLLECTION | status::APP_PASSWORDS => true,
         ClientSecret::COLLECTION => app_exists(),
         AppRule::COLLECTION => {
             let old = before.get::<AppRule>(&cell.id).cloned().unwrap_or_default();

@@ -299,8 +299,9 @@ impl OpenSession {
 pub(crate) fn unended(on: &Context<'_>, cookie: &str) -> Option<Session> {
     let (view, now, sealed) = (on.state, on.now.wall, Cookie::parse(cookie)?);
     let session = sealed.decrypt(on, view.wrapping.get(sealed.key)?)?;
-    let is_unended =
-        !has_ended(view, &session, now) || view.listed_session(&session.user, session.sid, now).is_some();
+    // A session that began under a fast clock is not valid yet, but would be later.
+    let is_unended = !has_ended(view, &session, now.max(session.authenticated))
+        || view.listed_session(&session.user, session.sid, now).is_some();
     is_unended.then_some(session)
 }
 

@@ -43,10 +43,12 @@ impl Revoke {
                 Ok(changes) => void(changes),
             };
         }
-        if Presented::read(token).is_ok_and(|presented| presented.claimed_client() != caller.id) {
+        let Ok(presented) = Presented::read(token) else { return void(Vec::new()) };
+        if presented.claimed_client() != caller.id {
             return Err(OAuthError::invalid_grant("the token was issued to another client").into());
         }
-        match verify(on.state, token, on.now.wall, &self.proof) {
+        // A token that was issued under a fast clock is not valid yet, but would be later.
+        match verify(on.state, token, on.now.wall.max(presented.claimed_start()), &self.proof) {
             Ok(verified) => {
                 // A client that revokes too many of one person's tokens loses all its tokens for that person, and no
                 // others.

@@ -105,6 +105,11 @@ impl<'a> Presented<'a> {
         })
     }
 
+    /// The time from which the token claims to be valid; nothing of it is verified.
+    pub(super) fn claimed_start(&self) -> Wall {
+        Wall::from_seconds(self.token.claims.iat.max(self.token.claims.nbf.unwrap_or(0)))
+    }
+
     /// The client that the token says it was issued to; nothing of it is verified.
     pub fn claimed_client(&self) -> &str {
         &self.token.claims.client_id

@@ -28,7 +28,7 @@ const IN_REACH: WriteConcern = WriteConcern { holders: Holders::Reachable, withi
 /// tokens without trying again.
 const BY_MOST: WriteConcern = WriteConcern { holders: Holders::Majority, within: CLAIM_TIMEOUT };
 
-const ONLY_RESTRICTIONS: &str = "this node's data is unconfirmed, so it accepts only restrictions such as `symbolon \
+const ONLY_RESTRICTIONS: &str = "this node's data may be outdated, so it accepts only restrictions such as `symbolon \
                                  user disable`: see `symbolon status`, or use another node";
 
 /// A question that is not decided yet.

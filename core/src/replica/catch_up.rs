@@ -95,7 +95,11 @@ impl Replica {
     pub(super) fn active_at(&self) -> Option<Wall> {
         match self.absence.start() {
             start if self.is_absent() => start,
-            None if self.clock.is_doubtful() => None,
+            // A start that ends before the node has served does not interrupt an absence.
+            Some(start) if !self.signing.has_signed() => Some(start),
+            // The operator may have ended an absence since the clock jumped.
+            Some(start) if self.clock.is_doubtful() => Some(start.max(self.clock.last_trusted())),
+            None if !self.signing.has_signed() => None,
             _ => Some(self.clock.last_trusted()),
         }
     }

@@ -7,11 +7,10 @@ use super::Replica;
 use super::boot::fresh_incarnation;
 use super::parts::{MAX_ENTRY_AHEAD, is_confirmed};
 use crate::ask::Revocation;
-use crate::config::{CUTOFF_TTL, FRAME_WINDOW};
+use crate::config::FRAME_WINDOW;
 use crate::crdt::Epoch;
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, EntryKind, FIRST_FACTOR_AUTHOR, Names};
 use crate::time::{Now, Wall};
 
 impl Replica {
@@ -112,20 +111,6 @@ impl Replica {
         }
     }
 
-    /// A cutoff that was written under a slow clock would otherwise expire before the credentials that it revokes.
-    fn extend_own_cutoffs(&mut self, by: Duration) {
-        let (entries, latest) = (self.journal.head().entries.clone(), self.clock.wall().after(CUTOFF_TTL));
-        let cutoffs = EntryId::new(EntryKind::CUTOFF, [0; 16])..=EntryId::new(EntryKind::CUTOFF, [0xff; 16]);
-        let own = self.keys.node();
-        let is_own =
-            |names: Names| names.0.iter().any(|(replica, _)| [own, FIRST_FACTOR_AUTHOR].contains(&replica.node));
-        for (id, expiry) in entries.range(cutoffs) {
-            if let Some(value) = entries.get(id).filter(|value| Names::read(value).is_some_and(is_own)) {
-                self.journal.add_entry(expiry.after(by).min(latest), *id, value.clone(), true);
-            }
-        }
-    }
-
     /// Sets the hybrid clock to the greatest timestamp that a right clock can have made. Later ones come from this node's clock before it
     /// was corrected, or from somebody who signs in this node's name.
     fn continue_after_stamps(&mut self) {
@@ -161,6 +146,9 @@ impl Replica {
     /// Purges expired entries. A clock that is far ahead would delete entries that are still needed, so a majority must
     /// have confirmed it first.
     pub(super) fn purge(&mut self) {
+        if self.upkeep.may_renew_cutoffs(self.clock.wall()) {
+            self.renew_unreplicated_cutoffs();
+        }
         if is_confirmed(&self.gossip) {
             self.journal.limit_expiries(self.journal.head().latest_stamp().after(MAX_ENTRY_AHEAD));
             self.sweep_credentials();

@@ -14,7 +14,7 @@ use crate::crypto::{PublicPoint, Signature};
 use crate::fault::Reject;
 use crate::gossip::{Complete, Peer};
 use crate::mutants::{self, Mutant};
-use crate::state::{CellId, NodeRecord, Value, View};
+use crate::state::{CellId, EntryId, NodeRecord, Value, View};
 use crate::wire::mark::Mark;
 use crate::wire::message::{Arrival, RawRecord};
 use crate::wire::record;
@@ -129,6 +129,7 @@ impl Replica {
         let (mut entries, mut has_news) = (0, false);
         for Arrival { kind, id, expiry, value } in arrivals {
             let is_foreign = self.is_foreign_statement(kind, id, &value);
+            let expiry = self.needed_expiry(EntryId::new(kind, id), &value, expiry);
             let is_new = expiry <= latest && self.journal.take_entry(kind, id, expiry, value);
             if is_new && is_foreign {
                 self.impersonated(from, "a membership statement");

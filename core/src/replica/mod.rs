@@ -8,6 +8,7 @@ mod ask;
 mod boot;
 mod catch_up;
 mod clock_repair;
+mod cutoff_retention;
 mod effect;
 mod event;
 mod exchange;

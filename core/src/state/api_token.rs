@@ -61,8 +61,8 @@ pub struct ApiToken {
     /// The cluster-wide cutoffs that were known at creation. An older build writes only these when it revokes everything.
     #[n(9)]
     pub cutoffs: String,
-    /// The administrator who created the token for another owner, and has therefore seen it. The token ends with this
-    /// account, until another administrator transfers it.
+    /// The administrator who created the token, unless that was done on a host or by an older build. The token ends with
+    /// their account, until another administrator transfers it.
     #[n(10)]
     pub creator: Option<TokenOwner>,
 }

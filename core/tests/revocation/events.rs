@@ -48,6 +48,7 @@ pub enum Condition {
     Unconfirmed,
     CatchingUp,
     ClockOutvoted,
+    LongAbsent,
 }
 
 impl Event {
@@ -82,7 +83,7 @@ impl Event {
             }
             SignOutEverywhere => fixture.must(EndSessions { user: name() }),
             ChangePassword => set_password(fixture, "another password"),
-            FactorReset => _ = fixture.must(ResetFactors { name: name() }),
+            FactorReset => fixture.must(ResetFactors { name: name() }),
             FirstFactor => add_authenticator(fixture),
             Disable => fixture.must(SetDisabled { name: name(), disabled: true }),
             Delete => fixture.must(DeleteUser { name: name() }),
@@ -192,7 +193,7 @@ fn accept_clock(fixture: &mut Fixture) {
 
 impl Condition {
     pub const ALL: &[Condition] =
-        &[Healthy, Partitioned, StoreFailed, Expelled, Left, Unconfirmed, CatchingUp, ClockOutvoted];
+        &[Healthy, Partitioned, StoreFailed, Expelled, Left, Unconfirmed, CatchingUp, ClockOutvoted, LongAbsent];
     /// The node, of three, that is in the condition.
     pub const NODE: usize = 2;
 
@@ -210,6 +211,10 @@ impl Condition {
                 cluster.nodes[NODE].disk_blocked = true;
                 cluster.begin(NODE, scope("unwritten"), None);
                 cluster.handle(NODE, replica::Event::WriteFailed { reason: "the disk is full".into() });
+            }
+            LongAbsent => {
+                (0..NODE).for_each(|peer| cluster.split(peer, NODE, true));
+                fixture.pass_days(8);
             }
             Expelled => fixture.world.expel(0, NODE),
             Left => assert!(fixture.world.leave(NODE)),

@@ -6,13 +6,13 @@ use symbolon_core::apps::forward_auth::{SignOutAtSite, SiteSignOut};
 use symbolon_core::ask::{Actor, Change, Context, Outcome, Question};
 use symbolon_core::config::{Config, Registration, Upstream};
 use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, LogInFromUpstream, Session, Vouched};
-use symbolon_core::oauth::{LogOutByRefreshToken, TakeBack};
+use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, TakeBack, verify};
 use symbolon_core::state::{ApiToken, Capability, Client, Consent, Origin, Subject};
 use symbolon_core::testkit::USER;
 
 use super::credentials::Response::*;
 use super::credentials::*;
-use super::events::{Event, add_authenticator};
+use super::events::{Condition, Event, add_authenticator};
 use super::fixture::*;
 use crate::oauth_fixture::flow::present;
 use crate::oauth_fixture::{SECRET, basic, claims};
@@ -152,6 +152,8 @@ fn revoked_refresh_token_ends_no_session() {
     log_out(fixture.probe(0)).expect("a valid token");
     Event::Deny.apply(&mut fixture);
     assert_eq!(log_out(fixture.probe(0)).map_err(|error| error.error), Err("invalid_grant"));
+    Event::SignOut.apply(&mut fixture);
+    log_out(fixture.probe(0)).expect("the session has already ended");
 }
 
 #[test]
@@ -193,6 +195,74 @@ fn fixed_mcp_client_keeps_its_other_audiences_and_can_connect_again() {
     }
     let again = [access_token(f, "agent", "read"), refresh_token(f, "agent", "read")];
     assert_eq!(f.responses(&again), [Accepted; 2]);
+}
+
+#[test]
+fn grant_from_before_its_mcp_server_is_valid_until_revoked_and_then_stays_revoked() {
+    let f = &mut Fixture::new(1);
+    f.must(DeleteClient { id: "tools".into() });
+    for url in [TOOLS, "https://later.example/mcp"] {
+        f.must(EditClient { id: "agent".into(), profile: json!({ "audience": [url] }) });
+        let tokens = [access_token(f, "agent", "read"), refresh_token(f, "agent", "read")];
+        f.world.settle();
+        let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
+        let id = f.must(CreateClient(server)).id;
+        assert_eq!(f.responses(&tokens), [Accepted; 2]);
+        f.ask(TakeBack { user: "eva".into(), client: id.clone() });
+        assert_eq!(f.responses(&tokens), [Rejected; 2]);
+        f.must(DeleteClient { id });
+        assert_eq!(f.responses(&tokens), [Rejected; 2]);
+    }
+}
+
+#[test]
+fn token_from_a_fast_clock_can_be_revoked_before_it_is_valid() {
+    let f = &mut Fixture::new(1);
+    f.restart(|cluster| cluster.nodes[0].skew_ms = 7_200_000);
+    f.world.settle();
+    let (token, issued) = (f.tokens("web", "openid").access_token, f.probe(0).now.wall);
+    f.cluster().nodes[0].skew_ms = 0;
+    f.cluster().run_ms(70_000);
+    let is_valid_later = |f: &Fixture| verify(&f.probe(0).view, &token, issued, &Default::default()).is_ok();
+    assert!(is_valid_later(f));
+    f.must(Revoke::new(present(&basic("web", SECRET), &format!("token={}", token.as_str()))));
+    assert!(!is_valid_later(f));
+}
+
+#[test]
+fn cutoff_outlasts_the_credentials_that_a_partitioned_node_issued() {
+    let run_days = |f: &mut Fixture, days| {
+        for _ in 0..days / 5 {
+            f.cluster().elapsed_ms += 5 * DAY_MS;
+            f.cluster().run_ms(10_000);
+        }
+    };
+    for days in [10, 45] {
+        let f = &mut Fixture::new(3);
+        Condition::Partitioned.cause(f);
+        Event::SignOutEverywhere.apply(f);
+        run_days(f, days);
+        f.node = Condition::NODE;
+        let cookie = trusted_browser(f);
+        assert_eq!(cookie(&f.probe(Condition::NODE)), Accepted);
+        f.cluster().cut.clear();
+        f.cluster().run_ms(61_000);
+        run_days(f, 25);
+        assert_eq!([0, Condition::NODE].map(|place| cookie(&f.probe(place))), [Rejected; 2], "{days} days");
+        run_days(f, 10);
+        assert!(!f.probe(0).view.entries.contains(&Subject::User("eva").entry()), "the cutoff is purged in the end");
+    }
+}
+
+#[test]
+fn creator_cannot_release_her_own_token_by_transferring_it() {
+    let f = &mut Fixture::new(1);
+    let token = [api_token(f, "eva")];
+    let id = f.probe(0).view.all::<ApiToken>("").next().expect("one token").0.to_string();
+    f.must(TransferApiToken { id, owner: USER.into(), by: eva() });
+    assert_eq!(f.responses(&token), [Accepted]);
+    Event::Disable.apply(f);
+    assert_eq!(f.responses(&token), [Rejected]);
 }
 
 fn sign_in_at_provider(fixture: &mut Fixture) -> Session {
@@ -247,6 +317,7 @@ fn each_mutant_fails_its_test() {
     use crate::common::noticed::notices;
 
     notices(OnlyAppPasswordsSwept, cutoff_from_an_older_build_becomes_permanent);
+    notices(CutoffExpiresDuringPartition, cutoff_outlasts_the_credentials_that_a_partitioned_node_issued);
     notices(PrunedTokenEndsLinks, links_of_an_expired_token_survive_a_full_list);
     notices(RegistrationIgnoresUser, deleted_user_registers_no_app);
     notices(RevokedRefreshTokenSignsOut, revoked_refresh_token_ends_no_session);

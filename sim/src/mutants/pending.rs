@@ -20,6 +20,7 @@ pub(crate) const PENDING: &[(Mutant, &str)] = &[
     (PurgeIsFinal, "A fast clock deletes revocations immediately."),
     (SlowClockShortensCutoffs, "A cutoff that was written under a slow clock expires early."),
     (ReplayFloorStaysAhead, "Nodes that shared a fast clock reject each other after the correction."),
+    (CutoffExpiresDuringPartition, "A session from a partitioned node outlives the cutoff that revokes it."),
     (ClusterRevocationExpires, "API tokens become valid again when the cluster's cutoff expires."),
     (ConsentRevocationExpires, "Consents become valid again when a cutoff expires."),
     (AccessRevocationExpires, "Revoking an app's access misses an app password on an isolated node."),

@@ -39,12 +39,18 @@ pub(super) fn prepare(
     };
     keep_concurrent_limits(view, id, &mut client, known);
     // Without the cutoff, the grants for the former URL would work again if it were restored.
-    Ok((client, if is_new_url { Change::revoke(Revocation::App(id), view) } else { Vec::new() }))
+    let revocations = || [Change::revoke(Revocation::App(id), view), revoke_url(view, known)].concat();
+    Ok((client, if is_new_url { revocations() } else { Vec::new() }))
+}
+
+fn revoke_url(view: &View, server: &Client) -> Vec<Change> {
+    server.mcp_resource.iter().flat_map(|url| Change::revoke(Revocation::McpResource(url), view)).collect()
 }
 
 /// The further changes when an app is deleted.
-pub(super) fn removal(on: &Context<'_>, id: &str, _client: &Client) -> Vec<Change> {
-    Vec::from_iter(on.state.get::<McpServerMark>(id).map(|_| Change::remove::<McpServerMark>(id)))
+pub(super) fn removal(on: &Context<'_>, id: &str, client: &Client) -> Vec<Change> {
+    let mark = on.state.get::<McpServerMark>(id).map(|_| Change::remove::<McpServerMark>(id));
+    mark.into_iter().chain(revoke_url(on.state, client)).collect()
 }
 
 fn resource(view: &View, url: &str) -> Result<String, Refusal> {

@@ -19,6 +19,7 @@ use super::super::{Confirmation, OAuthError};
 use super::sign_in::SignIn;
 use super::{Grant, GrantRequest};
 use crate::ask::{Change, Context, Decided, Stop};
+use crate::login::sign_out::sign_out;
 use crate::mutants::{self, Mutant};
 use crate::state::{
     Capability, CredentialKind, DataKey, GrantId, MAX_ACCESS_TTL_S, REDEMPTION_BYTES, Rejection, Requirements,
@@ -292,7 +293,8 @@ pub(in crate::oauth) fn end(
 ) -> Result<([u8; 16], Change), Stop<OAuthError>> {
     let refresh = open_own(on, caller, without_envelope(token), opened)?;
     refresh.validate(on)?;
-    if !mutants::on(Mutant::RevokedRefreshTokenSignsOut) {
+    // Each app of a session may send this request. The later ones end only their own grants.
+    if sign_out(on, refresh.sign_in.sid, None).is_some() && !mutants::on(Mutant::RevokedRefreshTokenSignsOut) {
         refresh.sign_in.validate(on, &caller.id)?;
     }
     Ok((refresh.sign_in.sid, revocation(GrantId(refresh.grant), &refresh.sign_in)))

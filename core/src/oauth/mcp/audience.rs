@@ -6,7 +6,9 @@ use minicbor::{Decode, Encode};
 use super::is_reserved_scope;
 use crate::ask::Context;
 use crate::mutants::{self, Mutant};
-use crate::state::{CredentialKind, Requirements, Revocable, Subject, Validity, View, enforce};
+use crate::state::{
+    CredentialKind, Requirements, Revocable, Subject, Validity, View, canonical_mcp_resource, enforce,
+};
 use crate::time::Wall;
 
 /// The most servers that a grant or token records. For further ones, timestamps are compared.
@@ -18,7 +20,7 @@ pub(in crate::oauth) struct ServerRecord {
     /// A hash of the audience that named the server.
     #[n(0)]
     audience: u64,
-    /// The server's app ID.
+    /// The server's app ID, or the URL if it only had a server in the past.
     #[n(1)]
     server: String,
     /// The known cutoffs of the server, and of its access to the user.
@@ -74,6 +76,13 @@ pub(in crate::oauth) fn record(
                 records.push(ServerRecord { audience: hash(url), server: id.to_owned(), known, has_scopes });
             }
         }
+        if records_for(&records, url).next().is_none()
+            && let Some(server) = canonical_mcp_resource(url)
+            && let known = view.cutoffs(&Subject::of_app(user, &server))
+            && !known.is_empty()
+        {
+            records.push(ServerRecord { audience: hash(url), server, known: known.to_text(), has_scopes: false });
+        }
     }
     records.truncate(MAX_RECORDS);
     (!records.is_empty()).then_some(records)
@@ -124,10 +133,13 @@ impl Revocable for Target<'_> {
         }
         for server in &self.servers {
             if records_for(records, self.audience).all(|record| record.server != *server) {
-                require.app_older_than(server, issued)?;
                 require.no_cutoff_since(&subjects(server), issued)?;
             }
         }
-        Ok(())
+        // A server that has revoked the access may no longer have this URL.
+        match canonical_mcp_resource(self.audience).filter(|_| records_for(records, self.audience).next().is_none()) {
+            Some(url) => require.no_cutoff_since(&[Subject::Client(&url)], issued),
+            None => Ok(()),
+        }
     }
 }

@@ -17,12 +17,14 @@ pub struct Upkeep {
     has_removed: bool,
     /// The hour in which stored credentials were last checked.
     swept_hour: Option<u64>,
+    /// The hour in which cutoffs were last renewed.
+    renewed_hour: Option<u64>,
 }
 
 impl Upkeep {
     /// Schedules the first maintenance run at this time.
     pub fn new(at: Tick) -> Upkeep {
-        Upkeep { at, judged: None, forgotten_at: None, has_removed: false, swept_hour: None }
+        Upkeep { at, judged: None, forgotten_at: None, has_removed: false, swept_hour: None, renewed_hour: None }
     }
 
     /// When it is due next.
@@ -44,6 +46,11 @@ impl Upkeep {
     pub fn may_sweep(&mut self, now: Wall) -> bool {
         let hour = Some(now.0 / HOUR_MS);
         std::mem::replace(&mut self.swept_hour, hour) != hour
+    }
+
+    /// Returns true once in each hour. The caller then renews the cutoffs that a peer may lack.
+    pub fn may_renew_cutoffs(&mut self, now: Wall) -> bool {
+        self.renewed_hour.replace(now.0 / HOUR_MS) != Some(now.0 / HOUR_MS)
     }
 
     /// A removed cell was merged.

@@ -1,6 +1,7 @@
 //! `symbolon status`: all nodes as one of them sees them, and what each reports about itself. With `--check`, one node
 //! alone, for health checks.
 
+use std::collections::BTreeSet;
 use std::io::{IsTerminal, stdout};
 use std::time::Duration;
 
@@ -74,7 +75,9 @@ impl StatusArgs {
                 true => show::json(&json!(rows))?,
                 false => {
                     print_table(&rows)?;
-                    for (name, why) in rows.iter().filter_map(|row| Some((&row.name, row.report.store.as_ref()?))) {
+                    for (name, why) in
+                        rows.iter().flat_map(|row| row.report.details.iter().map(|why| (&row.name, why)))
+                    {
                         show::line(&format!("{name}: {why}"))?;
                     }
                 }
@@ -132,12 +135,22 @@ struct Report {
     problems: String,
     /// What is wrong with the store, such as a full disk or an unconfirmed database.
     store: Option<String>,
+    /// The descriptions of the problems in [`EXPLAINED`].
+    #[serde(skip)]
+    details: BTreeSet<String>,
 }
 
 impl Report {
     /// The report for a node that provided no readiness response.
     fn of_state(state: &str, health: Health) -> Report {
-        Report { state: state.to_owned(), version: None, health, problems: String::new(), store: None }
+        Report {
+            state: state.to_owned(),
+            version: None,
+            health,
+            problems: String::new(),
+            store: None,
+            details: BTreeSet::new(),
+        }
     }
 }
 
@@ -255,6 +268,17 @@ async fn ask_itself(address: &str, is_behind: bool) -> Report {
     }
 }
 
+/// The reasons and alarms whose descriptions are printed, because they name a cause or a remedy.
+const EXPLAINED: [&str; 7] = [
+    "store",
+    "unconfirmed",
+    "long_absence",
+    "clock_behind",
+    "no_signing_key",
+    "clock_disagreement",
+    "changes_missing",
+];
+
 /// Summarizes a node's readiness response.
 fn said(ready: &Readiness, is_behind: bool) -> Report {
     let names = |list: &[Condition]| list.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ");
@@ -264,8 +288,10 @@ fn said(ready: &Readiness, is_behind: bool) -> Report {
     }
     let reason = |name: &str| ready.reasons.iter().find(|one| one.name == name);
     let store = reason("store").or_else(|| reason("unconfirmed")).map(|one| one.detail.clone());
+    let explained = ready.reasons.iter().chain(&ready.alarms).filter(|one| EXPLAINED.contains(&one.name.as_str()));
+    let details = explained.map(|one| one.detail.clone()).collect();
     let health = Health::of_reachable(Some(ready), is_behind);
-    Report { state, version: Some(ready.version.clone()), health, problems: problems(ready), store }
+    Report { state, version: Some(ready.version.clone()), health, problems: problems(ready), store, details }
 }
 
 /// The names of a node's reasons for not being ready, and of its other alarms.
@@ -289,6 +315,7 @@ mod tests {
             ("", "", false, "Healthy", "ready", "healthy"),
             ("", "", true, "Syncing", "ready", "syncing"),
             ("", "other", true, "Needs attention (ALARM: other)", "ready, ALARM: other", "needs_attention"),
+            ("clock_behind", "", false, "Not ready (clock_behind)", "not ready: clock_behind", "not_ready"),
             ("a", "a", false, "Not ready (a)", "not ready: a, ALARM: a", "not_ready"),
             ("a b", "b c", true, "Not ready (a, b, ALARM: c)", "not ready: a, b, ALARM: b, c", "not_ready"),
         ] {
@@ -297,6 +324,7 @@ mod tests {
                 [reasons, alarms].map(|names| names.split_whitespace().map(condition).collect::<Vec<_>>());
             let readiness = Readiness { ready: reasons.is_empty(), reasons, alarms, version: "1".into() };
             let report = said(&readiness, is_behind);
+            assert_eq!(report.details.len(), usize::from(table.contains("clock_behind")));
             assert_eq!(status_text(&report), table);
             assert_eq!(json!(report), json!({ "state": state, "health": health, "version": "1", "store": null }));
         }

@@ -59,7 +59,7 @@ fn render(view: &View, id: &str, now: Wall) -> Option<ApiTokenInfo> {
         id: id.to_owned(),
         name: token.name.clone(),
         owner: token.owner.user.clone(),
-        creator: view.merged_token(id)?.creator.map(|creator| creator.user),
+        creator: view.merged_token(id)?.creator.map(|creator| creator.user).filter(|user| *user != token.owner.user),
         role: token.role.name().to_owned(),
         grants: token.grants.iter().map(|grant| grant.name().to_owned()).collect(),
         created: token.created.seconds(),

@@ -291,7 +291,7 @@ fn contradicts_schema(error: &rusqlite::Error) -> bool {
         | Error::Utf8Error(..) => true,
         // These failures have no error code of their own.
         Error::SqlInputError { msg, .. } | Error::SqliteFailure(_, Some(msg)) => {
-            msg.starts_with("no such column") || msg.contains("has no column named")
+            ["no such column", "has no column named", "unsupported file format"].iter().any(|text| msg.contains(text))
         }
         _ => false,
     }

@@ -1,0 +1,64 @@
+//! Keeps each cutoff until every credential that it revokes has expired. [`CUTOFF_TTL`] after its write is too early if
+//! the clock was slow, or if a partitioned member continued to issue credentials.
+
+use std::time::Duration;
+
+use super::Replica;
+use crate::config::CUTOFF_TTL;
+use crate::crdt::{Entry, Hlc};
+use crate::mutants::{self, Mutant};
+use crate::state::{EntryId, EntryKind, EntryValue, FIRST_FACTOR_AUTHOR, Names};
+use crate::time::Wall;
+
+impl Replica {
+    /// Compensates for a clock that was slow by this much.
+    pub(super) fn extend_own_cutoffs(&mut self, by: Duration) {
+        let (authors, latest) = ([self.keys.node(), FIRST_FACTOR_AUTHOR], self.clock.wall().after(CUTOFF_TTL));
+        self.extend_cutoffs(|names, expiry| {
+            names.0.iter().any(|(replica, _)| authors.contains(&replica.node)).then(|| expiry.after(by).min(latest))
+        });
+    }
+
+    /// Renews the cutoffs that a member may still lack, halfway through their lifetime. A connected member's record is
+    /// never more than an hour old.
+    pub(super) fn renew_unreplicated_cutoffs(&mut self) {
+        let (view, now) = (self.journal.head(), self.clock.wall());
+        let oldest = view.pinned.keys().filter_map(|node| Some(view.nodes.get(node)?.signed)).min();
+        let Some(oldest) = oldest.filter(|_| !mutants::on(Mutant::CutoffExpiresDuringPartition)) else { return };
+        let since = oldest.before(self.max_drift() * 2);
+        self.extend_cutoffs(|names, expiry| {
+            // Peers may have purged an expired cutoff, and have issued credentials that do not list it.
+            let is_due = now < expiry && expiry < now.after(CUTOFF_TTL / 2);
+            (is_due && names.0.iter().any(|(_, stamp)| Hlc(stamp).wall() >= since)).then(|| now.after(CUTOFF_TTL))
+        });
+    }
+
+    /// The expiry with which to store a received entry. A cutoff that arrives late must also outlast the credentials
+    /// that this node issued in the meantime.
+    pub(super) fn needed_expiry(&self, id: EntryId, value: &EntryValue, expiry: Wall) -> Wall {
+        let entries = &self.journal.head().entries;
+        let is_new = || entries.get(&id).is_none_or(|known| id.join(known, value) != *known);
+        if id.kind != EntryKind::CUTOFF || entries.is_expired_for_ever(expiry) || !is_new() {
+            return expiry;
+        }
+        let now = self.clock.wall();
+        let last_issue = if self.signing.has_signed() { Some(now) } else { self.absence.start() };
+        let needed = last_issue.map(|at| at.min(now).after(CUTOFF_TTL));
+        // Purging waits for the same margin.
+        let is_late = |needed: &Wall| *needed > expiry.after(self.max_drift() * 2);
+        needed
+            .filter(|needed| is_late(needed) && !mutants::on(Mutant::CutoffExpiresDuringPartition))
+            .unwrap_or(expiry)
+    }
+
+    fn extend_cutoffs(&mut self, new_expiry: impl Fn(Names, Wall) -> Option<Wall>) {
+        let entries = self.journal.head().entries.clone();
+        let cutoffs = EntryId::new(EntryKind::CUTOFF, [0; 16])..=EntryId::new(EntryKind::CUTOFF, [0xff; 16]);
+        for (id, expiry) in entries.range(cutoffs) {
+            let Some(value) = entries.get(id) else { continue };
+            if let Some(expiry) = Names::read(value).and_then(|names| new_expiry(names, expiry)) {
+                self.journal.add_entry(expiry, *id, value.clone(), true);
+            }
+        }
+    }
+}
