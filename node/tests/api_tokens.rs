@@ -109,11 +109,13 @@ async fn console_creates_transfers_and_revokes_a_token() {
     let path = format!("/ui/settings/tokens/{}", info["id"].as_str().expect("an ID"));
     alice.post(&format!("{path}/transfer"), &[("owner", "absent")]).await.expect(400);
     alice.post(&format!("{path}/transfer"), &[("owner", "bob")]).await.expect(303);
-    for (page, warns) in [("bob/disable", true), ("bob/delete", true), ("alice/disable", false)] {
+    // Alice created the token, so her own transfer does not release it.
+    for page in ["bob/disable", "bob/delete", "alice/disable"] {
         let page = html(&alice.get(&format!("/ui/people/{page}")).await.expect(200));
-        assert_eq!(page.contains("nightly-sync"), warns, "{page}");
+        assert!(page.contains("nightly-sync"), "{page}");
     }
     alice.post(&format!("{path}/revoke"), &[]).await.expect(303);
+    assert!(!html(&alice.get("/ui/people/bob/disable").await.expect(200)).contains("nightly-sync"));
     call(&world, token, "GET", "/api/admin/users", &Value::Null).await.error(401, "invalid_token");
 }
 
