@@ -43,17 +43,8 @@ fn ready_node_is_reported_while_every_peer_refuses_it() {
 }
 
 #[test]
-fn refused_introspection_is_reported_while_the_disk_stays_full() {
-    let plan = r#"
-step = [
-    { at = "2500ms", on = "n1", do = { create-client = "shop", auth = "client_secret_post" } },
-    { at = "2900ms", on = "n1", do = { token = "t", client = "shop" } },
-    { at = "3000ms", on = "n1", do = { fail-disk = true } },
-    { at = "3100ms", on = "n1", do = { define-scope = "lost" } },
-    { at = "3700ms", on = "n1", do = { fail-disk = true } },
-    { at = "4600ms", on = "n1", do = { introspect = "t" } },
-]
-until = "5500ms"
-"#;
-    assert_catches(plan, "undurable-view-published", "availability");
+fn lone_node_introspects_while_its_disk_stays_full() {
+    let text = include_str!("../../scenarios/regressions/lone-node-with-full-disk.toml");
+    let plan = Plan::parse("liveness", text).unwrap_or_else(|error| panic!("{error}"));
+    assert_eq!(run(&plan).verdict.failure, None);
 }

@@ -103,7 +103,7 @@ const GENERAL: &[CatalogueEntry] = &[
              floor does not rise.",
         )
         .breaks("model: a tombstone is kept until the peers acknowledge it or the floor covers it"),
-    bug("sender-vector-ignored", Core(SenderVectorIgnored), BySeeds(5))
+    bug("sender-vector-ignored", Core(SenderVectorIgnored), BySeeds(45))
         .does("A merge uses only the sender's cell, not its version vector, to determine what the sender had seen.")
         .breaks("model: a merge takes the sender's version vector into account"),
     bug("moving-view", Core(MovingView), BySeeds(0))
@@ -136,13 +136,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("boot-time-uncorrected", Core(BootTimeUncorrected), ByPlan(plan!("regressions/booted-with-a-fast-clock")))
         .does("A node that booted with a fast clock rejects requests as stale after the clock is corrected.")
         .breaks("design: time"),
-    bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(1))
+    bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(6))
         .does("Timestamps of other nodes do not advance the hybrid clock.")
         .breaks("design: time"),
     bug("digest-keeps-the-dead", Core(DigestKeepsTheDead), BySeeds(0))
         .does("Values that were replaced stay in the digest.")
         .breaks("design: digests and scrub"),
-    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(328))
+    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(367))
         .does("A node accepts data that was meant for its previous incarnation.")
         .breaks("protocol: incarnations"),
     bug("presumed-is-said", Core(PresumedIsSaid), BySeeds(0))
@@ -234,7 +234,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("answers-behind", Core(AnswersBehind), BySeeds(64))
         .does("A node that has just started validates tokens and sessions before it has received revocations.")
         .breaks("guarantee: a node whose data may be stale neither accepts nor rejects credentials"),
-    bug("strangers-told", Core(StrangersTold), BySeeds(3))
+    bug("strangers-told", Core(StrangersTold), BySeeds(4))
         .does("Any client can introspect any token.")
         .breaks("RFC 7662, section 4"),
     bug("cutoff-unread", Core(CutoffUnread), BySeeds(14))
@@ -280,7 +280,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("strict-code-hasty", Core(StrictCodeHasty), BySeeds(153))
         .does("A strict code is redeemed before a quorum has stored the redemption.")
         .breaks("guarantee: a strict code is redeemed at most once"),
-    bug("spent-code-granted", Core(SpentCodeGranted), BySeeds(73))
+    bug("spent-code-granted", Core(SpentCodeGranted), BySeeds(173))
         .does("The issuing node approves every redemption of a code, not only the first.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("unknown-code-granted", Core(UnknownCodeGranted), BySeeds(13))
@@ -322,7 +322,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("retry-is-theft", Core(RetryIsTheft), InWhole(plan!("regressions/refresh-retried")))
         .does("A retry after a lost or late response is treated as refresh token theft.")
         .breaks("guarantee: a lost response does not sign a user out"),
-    bug("app-rule-unread", Core(AppRuleUnread), BySeeds(55))
+    bug("app-rule-unread", Core(AppRuleUnread), BySeeds(65))
         .does("An app admits all users, regardless of its access rule.")
         .breaks("guarantee: an app's access rule is enforced"),
     bug("app-denial-unread", Core(AppDenialUnread), BySeeds(72))
@@ -337,19 +337,19 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("link-outlives-maker-cutoff", Core(LinkOutlivesMakerCutoff), BySeeds(5))
         .does("A link works again when its creator is re-enabled, and survives the revocation of their sessions.")
         .breaks("guarantee: re-enabling a user does not reinstate credentials"),
-    bug("link-outlives-role", Core(LinkOutlivesRole), BySeeds(95))
+    bug("link-outlives-role", Core(LinkOutlivesRole), BySeeds(125))
         .does("A link works again when its creator regains their role.")
         .breaks("guarantee: a link is revoked when its creator loses their role"),
-    bug("link-outlives-address", Core(LinkOutlivesAddress), BySeeds(5))
+    bug("link-outlives-address", Core(LinkOutlivesAddress), BySeeds(15))
         .does("An emailed link still works after the email address has changed.")
         .breaks("guarantee: an emailed link is valid only for its email address"),
-    bug("mailed-link-opens-admin", Core(MailedLinkOpensAdministrator), BySeeds(75))
+    bug("mailed-link-opens-admin", Core(MailedLinkOpensAdministrator), BySeeds(155))
         .does("An emailed link still works after its user has become an administrator.")
         .breaks("guarantee: an emailed link never gives access to an administrator's account"),
     bug("link-session-served", Core(LinkSessionServed), InWhole(plan!("regressions/link-with-a-second-factor")))
         .does("Presenting a link and a second factor starts a full session without consuming the link.")
         .breaks("guarantee: a link is single-use"),
-    bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(5))
+    bug("new-address-stays-verified", Core(NewAddressStaysVerified), BySeeds(65))
         .does("A new email address inherits the previous address's verified status.")
         .breaks("guarantee: reset links go only to a verified address"),
     bug(
@@ -379,7 +379,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("later-password-wins", Core(LaterPasswordWins), BySeeds(35))
         .does("When two passwords are set concurrently, the later one is accepted instead of neither.")
         .breaks("guarantee: the safer value wins"),
-    bug("later-address-wins", Core(LaterAddressWins), BySeeds(65))
+    bug("later-address-wins", Core(LaterAddressWins), BySeeds(225))
         .does("A concurrent profile edit restores a replaced email address as verified.")
         .breaks("guarantee: the safer value wins"),
     bug("factor-outlives-reset", Core(FactorOutlivesReset), BySeeds(5))
@@ -435,7 +435,7 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("A user who has a passkey meets an app's two-factor requirement, although their password alone works.")
     .breaks("guarantee: an app's access rule is enforced"),
-    bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(5))
+    bug("second-factor-unasked", Core(SecondFactorUnasked), BySeeds(15))
         .does("The second factor is never required.")
         .breaks("guarantee: a link replaces only the password, not the second factor"),
     bug("consent-unasked", Core(ConsentUnasked), BySeeds(42))
@@ -509,7 +509,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("signer-unlisted", Core(SignerUnlisted), BySeeds(0))
         .does("A key that becomes active disappears from the node's record.")
         .breaks("design: tokens and keys"),
-    bug("wrapping-key-retired-early", Core(WrappingKeyRetiredEarly), BySeeds(175))
+    bug("wrapping-key-retired-early", Core(WrappingKeyRetiredEarly), BySeeds(225))
         .does("A replaced wrapping key is retired when its sessions have expired, although refresh tokens need it.")
         .breaks("guarantee: rotating the wrapping key does not invalidate credentials"),
     bug("wrapping-unannounced", Core(WrappingKeyUnannounced), BySeeds(0))
@@ -562,7 +562,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("sub-from-name", Core(SubFromName), BySeeds(5))
         .does("A user who reuses a deleted user's username also gets their sub.")
         .breaks("guarantee: a reused username identifies a different user"),
-    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(125))
+    bug("other-password-opens", Core(OtherPasswordOpens), BySeeds(135))
         .does("When two users with the same name are created concurrently, one can sign in to the other's account.")
         .breaks("guarantee: a password belongs to one user"),
     bug("consent-covers-more", Core(ConsentCoversMore), BySeeds(5))
@@ -571,16 +571,16 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("reads-do-not-wait", Core(ReadsDoNotWait), BySeeds(5))
         .does("A read-only response is sent before the state that it depends on is durable.")
         .breaks("guarantee: a change is not visible before it is durable"),
-    bug("second-app-untold", Core(SecondAppUntold), BySeeds(65))
+    bug("second-app-untold", Core(SecondAppUntold), BySeeds(75))
         .does("When two apps share a session, only the first receives a logout token.")
         .breaks("guarantee: signing out applies to all apps"),
-    bug("groups-inherited", Core(GroupsInherited), BySeeds(5))
+    bug("groups-inherited", Core(GroupsInherited), BySeeds(195))
         .does(
             "A group membership written concurrently with its user's deletion applies to the next user \
              with that name.",
         )
         .breaks("guarantee: a reused username identifies a different user"),
-    bug("old-secret-kept", Core(OldSecretKept), BySeeds(115))
+    bug("old-secret-kept", Core(OldSecretKept), BySeeds(255))
         .does("A client's previous secret never expires.")
         .breaks("guarantee: a previous client secret is valid for one hour"),
     bug("verifier-optional", Core(VerifierOptional), BySeeds(5))
@@ -603,10 +603,10 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("An exchanged token outlives the grant of the original token.")
     .breaks("guarantee: revoking a grant revokes all tokens derived from it"),
-    bug("unready-node-validates", Core(UnreadyNodeValidates), BySeeds(0))
+    bug("unready-node-validates", Core(UnreadyNodeValidates), BySeeds(3))
         .does("A node validates tokens although it was expelled, is outvoted or cannot store changes.")
         .breaks("guarantee: a node that knows that it is missing changes validates nothing"),
-    bug("unheard-is-no", Core(UnheardIsNo), BySeeds(105))
+    bug("unheard-is-no", Core(UnheardIsNo), BySeeds(115))
         .does("A node that cannot reach any peer responds as if its data were current.")
         .breaks("guarantee: a node whose data may be stale returns 503"),
     bug(
@@ -628,12 +628,16 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("ready-while-refused", Core(ReadyWhileRefused), ByTurmoilSeeds(0))
         .does("A node that every peer rejects reports itself as ready.")
         .breaks("manual: readiness"),
-    bug("undurable-view-published", Core(UndurableViewPublished), ByTurmoilSeeds(0))
-        .does(
-            "After a failed write, a node serves the state of its new incarnation before any of that \
+    bug(
+        "undurable-view-published",
+        Core(UndurableViewPublished),
+        InWhole(plan!("regressions/lone-node-with-full-disk")),
+    )
+    .does(
+        "After a failed write, a node serves the state of its new incarnation before any of that \
              state is durable.",
-        )
-        .breaks("manual: a node with a full disk still validates tokens"),
+    )
+    .breaks("manual: a node without peers and with a full disk still validates tokens"),
     bug("exporter-unbound", Core(ExporterUnbound), InWhole(plan!("link-stolen-keys")))
         .does("A proof of the link secret from one session is accepted in any other session.")
         .breaks("design: the replica link"),
