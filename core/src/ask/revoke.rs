@@ -6,7 +6,7 @@
 use super::Change;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    ApiToken, AppPassword, Capability, Consent, Member, NodeInvitation, NodeInviter, Subject, View,
+    ApiToken, AppPassword, Capability, Client, Consent, Member, NodeInvitation, NodeInviter, Subject, View,
     is_mcp_client_key, status,
 };
 use crate::time::Wall;
@@ -130,6 +130,9 @@ fn access(user: &str, client: &str, state: &View) -> Vec<Change> {
         Change::remove::<Consent>(&Consent::id(user, client)),
         Change::cut_off(Subject::Access { user, client }),
     ];
+    // Grants from before an MCP server was registered know it only by its URL.
+    let url = state.get::<Client>(client).and_then(|server| server.mcp_resource.as_deref());
+    changes.extend(url.map(|client| Change::cut_off(Subject::Access { user, client })));
     // Any user can invent MCP clients without a stored profile, so their marks would accumulate without limit.
     let is_unstored = is_mcp_client_key(client) && state.app_for_passwords(client).is_none();
     if !is_unstored && !mutants::on(Mutant::AccessRevocationExpires) {

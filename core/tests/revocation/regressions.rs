@@ -216,6 +216,29 @@ fn grant_from_before_its_mcp_server_is_valid_until_revoked_and_then_stays_revoke
 }
 
 #[test]
+fn grant_from_a_fast_clock_before_its_mcp_server_is_revoked_at_the_server() {
+    let url = "https://later.example/mcp";
+    for is_deleted in [false, true] {
+        let f = &mut Fixture::new(1);
+        f.must(EditClient { id: "agent".into(), profile: json!({ "audience": [url] }) });
+        f.restart(|cluster| cluster.nodes[0].skew_ms = 7_200_000);
+        f.world.settle();
+        let tokens = [refresh_token(f, "agent", "read")];
+        f.cluster().nodes[0].skew_ms = 0;
+        f.cluster().run_ms(70_000);
+        let server = new_client(&json!({ "client_name": "server", "mcp_resource": url })).expect("a valid profile");
+        let id = f.must(CreateClient(server)).id;
+        assert_eq!(f.responses(&tokens), [Accepted]);
+        if is_deleted {
+            f.must(DeleteClient { id });
+        } else {
+            f.ask(TakeBack { user: "eva".into(), client: id });
+        }
+        assert_eq!(f.responses(&tokens), [Rejected]);
+    }
+}
+
+#[test]
 fn token_from_a_fast_clock_can_be_revoked_before_it_is_valid() {
     let f = &mut Fixture::new(1);
     f.restart(|cluster| cluster.nodes[0].skew_ms = 7_200_000);

@@ -20,7 +20,7 @@ pub(in crate::oauth) struct ServerRecord {
     /// A hash of the audience that named the server.
     #[n(0)]
     audience: u64,
-    /// The server's app ID, or the URL if it only had a server in the past.
+    /// The server's app ID. Empty if the URL had no server; the URL's own cutoffs then apply.
     #[n(1)]
     server: String,
     /// The known cutoffs of the server, and of its access to the user.
@@ -58,7 +58,7 @@ fn records_for<'a>(records: &'a [ServerRecord], audience: &str) -> impl Iterator
     records.iter().filter(move |record| record.audience == hash(audience))
 }
 
-/// The records for a new grant or token; `None` if its audience names no server. Those of the grant from which it
+/// The records for a new grant or token; `None` if its audience contains no URL. Those of the grant from which it
 /// derives take precedence, because they may list cutoffs that this node has not received.
 pub(in crate::oauth) fn record(
     view: &View,
@@ -77,13 +77,13 @@ pub(in crate::oauth) fn record(
             }
         }
         if records_for(&records, url).next().is_none()
-            && let Some(server) = canonical_mcp_resource(url)
-            && let known = view.cutoffs(&Subject::of_app(user, &server))
-            && !known.is_empty()
+            && let Some(resource) = canonical_mcp_resource(url)
         {
-            records.push(ServerRecord { audience: hash(url), server, known: known.to_text(), has_scopes: false });
+            let known = view.cutoffs(&Subject::of_app(user, &resource)).to_text();
+            records.push(ServerRecord { audience: hash(url), server: String::new(), known, has_scopes: false });
         }
     }
+    records.sort_by_key(|record| record.server.is_empty());
     records.truncate(MAX_RECORDS);
     (!records.is_empty()).then_some(records)
 }
@@ -125,9 +125,11 @@ impl Revocable for Target<'_> {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         let ServerAccess { user, records, issued } = self.access;
+        let url = canonical_mcp_resource(self.audience);
         // No user has the empty name, so only the server's own cutoffs apply to a client's token.
         let subjects = |server| Subject::of_app(user.unwrap_or_default(), server);
         for ServerRecord { server, known, .. } in records_for(records, self.audience) {
+            let server = url.as_ref().filter(|_| server.is_empty()).unwrap_or(server);
             require.app(server)?;
             require.cutoffs_in(&subjects(server), known)?;
         }
@@ -137,8 +139,8 @@ impl Revocable for Target<'_> {
             }
         }
         // A server that has revoked the access may no longer have this URL.
-        match canonical_mcp_resource(self.audience).filter(|_| records_for(records, self.audience).next().is_none()) {
-            Some(url) => require.no_cutoff_since(&[Subject::Client(&url)], issued),
+        match url.as_ref().filter(|_| records_for(records, self.audience).next().is_none()) {
+            Some(url) => require.no_cutoff_since(&subjects(url), issued),
             None => Ok(()),
         }
     }
