@@ -86,7 +86,7 @@ fn failover_directives(proxy: &str) -> &'static [&'static str] {
     match proxy {
         "apache" => &["hcuri=/readyz"],
         "caddy" => &["health_uri /readyz"],
-        "envoy" => &["http_health_check: {path: /readyz}"],
+        "envoy" => &["http_health_check: {path: /readyz}", "healthy_panic_threshold: {value: 1}"],
         "haproxy" => &["option httpchk GET /readyz", " check "],
         // nginx has no health checks. It must retry every method, and must never exclude all nodes.
         "nginx" => &["http_503 non_idempotent;", "max_fails=0;"],
