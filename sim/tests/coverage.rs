@@ -6,7 +6,7 @@ use std::path::Path;
 
 use symbolon_sim::coverage::{Coverage, Situation};
 use symbolon_sim::plan::{Plan, draw};
-use symbolon_sim::worlds::quick;
+use symbolon_sim::worlds::core_mode;
 
 /// Seeds to run: few, but enough for the situations that random plans often reach.
 const SEEDS: u64 = 60;
@@ -64,7 +64,7 @@ fn plan(name: &str) -> Plan {
 
 /// Runs a plan, which must hold, and returns its coverage.
 fn coverage(name: &str, plan: &Plan) -> Coverage {
-    let verdict = quick::run(plan);
+    let verdict = core_mode::run(plan);
     assert_eq!(verdict.failure, None, "{name}");
     verdict.coverage
 }

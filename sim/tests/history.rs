@@ -10,7 +10,7 @@ use symbolon_engine::report::timeline::{Detail, timeline};
 use symbolon_engine::report::words;
 use symbolon_sim::plan::{Plan, draw};
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick;
+use symbolon_sim::worlds::core_mode;
 
 /// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node has
 /// time to learn of the deletion.
@@ -66,14 +66,14 @@ client = { id = "shop", is = "visible" }
 
 fn told(text: &str) -> History {
     let plan = Plan::parse("split.toml", text).expect("the plan is sound");
-    *quick::tell(&plan).history.expect("the history was asked for")
+    *core_mode::tell(&plan).history.expect("the history was asked for")
 }
 
 #[test]
 fn recording_changes_nothing() {
     for seed in 0..6 {
         let plan = draw(seed);
-        let (silent, told) = (quick::run(&plan), quick::tell(&plan));
+        let (silent, told) = (core_mode::run(&plan), core_mode::tell(&plan));
         assert_eq!(silent.trace, told.trace, "seed {seed}");
         assert!(silent.history.is_none());
     }
@@ -119,7 +119,7 @@ fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
 #[test]
 fn the_timeline_contains_no_random_ids() {
     for seed in 0..8 {
-        let history = quick::tell(&draw(seed)).history.expect("the history was asked for");
+        let history = core_mode::tell(&draw(seed)).history.expect("the history was asked for");
         let text = timeline(&history, Detail::All);
         let random =
             |word: &&str| word.len() >= 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
@@ -167,7 +167,7 @@ fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
 #[test]
 fn an_entry_has_few_causes_and_all_are_earlier() {
     for seed in 0..8 {
-        let history = quick::tell(&draw(seed)).history.expect("it was asked for");
+        let history = core_mode::tell(&draw(seed)).history.expect("it was asked for");
         let tracer = Tracer::new(&history);
         let counts = (0..history.entries.len()).map(|place| {
             let causes = tracer.causes(place);

@@ -20,8 +20,8 @@ use symbolon_sim::hunt::{Catch, hunt};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, Noticed};
 use symbolon_sim::plan::{Plan, What, draw};
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick::{Planted, run, run_planted};
-use symbolon_sim::worlds::whole;
+use symbolon_sim::worlds::core_mode::{Planted, run, run_planted};
+use symbolon_sim::worlds::turmoil_mode;
 
 /// The workspace root, for plans and pages.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -146,7 +146,7 @@ fn few_bugs_need_a_plan_and_it_is_the_one_on_disk() {
 fn a_forgotten_caller_is_noticed_in_the_whole_world() {
     let member =
         CATALOGUE.iter().find(|member| member.name == "caller-forgotten").expect("the bug is in the catalogue");
-    let failure = whole::run_planted(&World::Whole.with(None).draw(0), Some(member.planted)).verdict.failure;
+    let failure = turmoil_mode::run_planted(&World::Whole.with(None).draw(0), Some(member.planted)).verdict.failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
 }
 
@@ -164,7 +164,7 @@ fn accepted_lies_are_noticed_in_the_whole_world() {
         let mut plan = Plan::parse(scenario, &text).expect("the text is a plan");
         // An expectation without a deadline may notice the bug before the invariant does.
         plan.acts.retain(|act| !matches!(&act.what, What::Expect(expect) if expect.within.is_none()));
-        let failure = whole::run_planted(&plan, Some(member.planted)).verdict.failure;
+        let failure = turmoil_mode::run_planted(&plan, Some(member.planted)).verdict.failure;
         assert_eq!(failure.map(|failure| failure.check), Some(check), "{bug}");
     }
 }

@@ -20,7 +20,7 @@ use symbolon_engine::cli::{
 };
 
 use crate::simulation::{Simulation, World};
-use crate::worlds::quick::Planted;
+use crate::worlds::core_mode::Planted;
 
 /// Runs plans against clusters of Symbolon nodes, real or simulated, and measures them.
 #[derive(Parser)]

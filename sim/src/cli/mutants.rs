@@ -19,7 +19,7 @@ use super::Ended;
 use crate::hunt::Catch;
 use crate::mutants::{self, CATALOGUE, CatalogueEntry};
 use crate::report::out;
-use crate::worlds::quick::Planted;
+use crate::worlds::core_mode::Planted;
 
 /// The bugs to plant, and how long to look for each.
 #[derive(Args)]

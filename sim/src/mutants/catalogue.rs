@@ -9,7 +9,7 @@ use super::{
     api_tokens, app_passwords, configuration, forward_auth, imported_hashes, imported_identities, imports,
     invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings,
 };
-use crate::worlds::quick::Planted::{self, Core};
+use crate::worlds::core_mode::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
     GENERAL,

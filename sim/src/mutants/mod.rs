@@ -34,7 +34,7 @@ mod settings;
 
 use std::str::FromStr;
 
-use crate::worlds::quick::Planted;
+use crate::worlds::core_mode::Planted;
 
 pub use catalogue::CATALOGUE;
 pub use member::{CatalogueEntry, Directed, Noticed};

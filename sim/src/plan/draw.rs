@@ -6,8 +6,8 @@ use symbolon_engine::faults::random_split;
 use super::names::name;
 use super::verb::*;
 use super::{
-    Act, ClockError, Codes, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens, Weather, What,
-    invited, membership, outages, players, workload,
+    Act, ClockError, Codes, FaultProfile, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens,
+    What, invited, membership, outages, players, workload,
 };
 
 const NODES: u64 = 1;
@@ -149,12 +149,12 @@ pub(super) fn rate(chance: KeyedRng, most: u64) -> u64 {
     if chance.at(0).permille(500) { 0 } else { chance.at(1).between(1, most) }
 }
 
-fn weather(network: KeyedRng, disk: KeyedRng) -> Weather {
+fn weather(network: KeyedRng, disk: KeyedRng) -> FaultProfile {
     let least_ms = one_of(network.at(0), &[0, 1, 5]);
     let most_ms = least_ms + one_of(network.at(1), &[1, 5, 30, 120]);
     let slow = rate(network.at(2), 150);
     let commit_ms = one_of(disk, &[0, 1, 5, 40]);
-    Weather {
+    FaultProfile {
         latency: Range { min: Span::of_ms(least_ms), max: Span::of_ms(most_ms) },
         slow: Slow {
             permille: slow,

@@ -17,6 +17,7 @@ mod draw;
 mod everyday;
 mod everyday_http;
 mod expect;
+mod fault_profile;
 mod full_disk;
 mod hints;
 mod invited;
@@ -34,7 +35,6 @@ mod smaller;
 mod step;
 mod summary;
 pub mod verb;
-mod weather;
 mod workload;
 mod write;
 
@@ -50,6 +50,9 @@ pub use draw::{draw, draw_for};
 pub use everyday::{MEET_MS, draw_everyday};
 pub use everyday_http::draw_everyday_http;
 pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs, TokenIs};
+#[doc(hidden)]
+pub use fault_profile::FaultProfile as Weather;
+pub use fault_profile::{ClockError, FaultProfile, Range, Slow};
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;
 pub use read::PlanError;
@@ -59,7 +62,6 @@ pub use step::Step;
 pub use symbolon_engine::Chance;
 pub use symbolon_engine::{KeyedRng, Shift, Span};
 pub use verb::Verb;
-pub use weather::{ClockError, Range, Slow, Weather};
 
 /// The most nodes that a plan may ask for.
 pub const MAX_NODES: usize = 100;
@@ -130,7 +132,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "is_default")]
     pub callers: Callers,
     #[serde(default, rename = "faults", alias = "weather", skip_serializing_if = "is_default")]
-    pub weather: Weather,
+    pub weather: FaultProfile,
     /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clocks: BTreeMap<String, ClockError>,
@@ -193,7 +195,7 @@ impl Plan {
             tokens: Tokens::default(),
             link: Link::default(),
             callers: Callers::default(),
-            weather: Weather::default(),
+            weather: FaultProfile::default(),
             clocks: BTreeMap::new(),
             acts: Vec::new(),
         }

@@ -9,8 +9,8 @@ use tokio::sync::Mutex;
 
 use super::calls::Heard;
 use super::client::api::{Client, Session};
-use crate::errands::Ledger;
 use crate::plan::verb::{Applicant, DeviceCodes, Name, NodeInvitation, PasswordLink, Verb};
+use crate::scripts::Ledger;
 
 /// The clients, tokens, sessions and keys of a run, by the names that the plan gives them.
 #[derive(Default)]

@@ -25,8 +25,8 @@ use symbolon_core::wire::row;
 use symbolon_engine::faults::{self, Backups};
 
 use super::names::Names;
-use crate::errands;
 use crate::plan::{KeyedRng, Plan, Verb};
+use crate::scripts;
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
@@ -46,7 +46,7 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
         ..testkit::config(cluster, &plan.nodes[place], scheme)
     };
     if plan.has_errands() {
-        errands::configure(&mut config);
+        scripts::configure(&mut config);
     }
     if plan.steps().any(|step| revokes_file_user(&step.verb)) {
         let (name, password_hash) = (FILE_USER.into(), crate::plan::verb::sent_password(FILE_PASSWORD));
@@ -147,9 +147,9 @@ fn matches_salted_sha256(password: &str, hash: &str) -> bool {
 /// Does a job of the blocking pool synchronously. Directory lookups go to the fake directory of the errands.
 pub fn work(work: Work) -> Worked {
     match work {
-        Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
+        Work::AskDirectory(inquiry) => Worked::Attested(scripts::directory(&inquiry)),
         Work::Fetch { address, .. } => {
-            Worked::Fetched { text: errands::client_document(&address), address, is_fresh: true }
+            Worked::Fetched { text: scripts::client_document(&address), address, is_fresh: true }
         }
         // Imported hashes are real, because the node refuses any other.
         Work::VerifyPassword { password, hash } if hash.starts_with(SALTED_SHA256) => {
