@@ -13,12 +13,7 @@ use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
-use symbolon_core::state::{
-    Alias, AliasOwner, ApiToken, AppPassword, AppliedMark, Capability, ClusterPolicies, Enrolments, EntryKind,
-    FactorResets, FilePolicyStart, FormerSubjects, InvitationUse, Member, Ownership, PasskeyHandle, RESTRICTIONS,
-    SiteLogo, Statement, StatementKind, StoredSection, SubjectOwner, TotpKey, UserInvitation,
-};
-use symbolon_core::state::{AppCertificates, SamlCertificate};
+use symbolon_core::state::{Capability, EntryKind, RESTRICTIONS, Release, Statement, StatementKind, TABLE};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
@@ -69,26 +64,8 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     let mut without = Without::default();
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
-        without.collections.insert(FactorResets::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::ImportedPassword::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::ImportedSecret::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::ImportMarker::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::AppOrigin::COLLECTION.0);
-        without.collections.extend([StoredSection::COLLECTION.0, SiteLogo::COLLECTION.0]);
-        without.collections.extend([Ownership::COLLECTION.0, AppliedMark::COLLECTION.0]);
-        let policies = [ClusterPolicies::COLLECTION, FilePolicyStart::COLLECTION, Enrolments::COLLECTION];
-        without.collections.extend(policies.map(|collection| collection.0));
-        without.collections.extend([ApiToken::COLLECTION.0, symbolon_core::state::status::API_TOKENS.0]);
-        without.collections.extend([AppPassword::COLLECTION.0, symbolon_core::state::status::APP_PASSWORDS.0]);
-        without.collections.extend([Alias::COLLECTION.0, AliasOwner::COLLECTION.0]);
-        without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
-        without.collections.insert(symbolon_core::state::McpServerMark::COLLECTION.0);
-        let imported =
-            [FormerSubjects::COLLECTION, SubjectOwner::COLLECTION, TotpKey::COLLECTION, PasskeyHandle::COLLECTION];
-        without.collections.extend(imported.map(|collection| collection.0));
-        let saml = [SamlCertificate::COLLECTION, AppCertificates::COLLECTION];
-        without.collections.extend(saml.map(|collection| collection.0));
-        without.collections.insert(symbolon_core::state::status::SAML_CERTIFICATES.0);
+        let newer = TABLE.iter().filter(|kind| kind.since > Release::Commit12eaf8d);
+        without.collections.extend(newer.map(|kind| kind.collection.0));
         without.entries.insert(EntryKind::RETIRED_KEY.0);
     }
     if plan.is_older(place) {
