@@ -337,6 +337,15 @@ pub enum Mutant {
     TrustedBrowserRenewsAuthTime,
     RowDamageUnrecognized,
     SilentAddressBlocksHost,
+    SqliteKeepsFirstEntry,
+    RowChecksumIgnored,
+    MailNotRetried,
+    // Combinations of features and faults.
+    WithdrawnKeyRefreshes,
+    ConfirmedWithoutRevocations,
+    SpentCodeNotRevoked,
+    SiteCheckWhileStale,
+    SamlEchoesContext,
 }
 
 #[cfg(not(feature = "mutants"))]

@@ -7,6 +7,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
 use rusqlite::Connection;
+use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{Auditor, Row, Table, WriteId};
 use tokio::sync::{mpsc, oneshot};
 
@@ -205,6 +206,9 @@ pub(super) fn put(table: Table) -> &'static str {
         Table::Cells => "INSERT OR REPLACE INTO cells (key, value) VALUES (?1, ?2)",
         Table::Marks => "INSERT OR REPLACE INTO marks (key, value) VALUES (?1, ?2)",
         Table::Records => "INSERT OR REPLACE INTO records (key, value) VALUES (?1, ?2)",
+        Table::Expiring if mutants::on(Mutant::SqliteKeepsFirstEntry) => {
+            "INSERT OR IGNORE INTO expiring (key, value) VALUES (?1, ?2)"
+        }
         Table::Expiring => "INSERT OR REPLACE INTO expiring (key, value) VALUES (?1, ?2)",
         Table::Pinned => "INSERT OR REPLACE INTO pinned (key, value) VALUES (?1, ?2)",
         Table::Secrets => "INSERT OR REPLACE INTO secrets (key, value) VALUES (?1, ?2)",
