@@ -1,6 +1,9 @@
 //! Counts rare situations that a long run should reach now and then. It judges no run. A situation that is never
 //! reached shows that the random plans do not test it.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 
@@ -132,5 +135,27 @@ impl Coverage {
             Reject::Superseded => self.hit(Situation::FormerIncarnationRefused),
             _ => {}
         }
+    }
+}
+
+type Counters = BTreeMap<&'static str, BTreeMap<String, u64>>;
+
+/// Named counters in groups, such as one counter for each route. Clones share their counters.
+#[derive(Clone, Debug, Default)]
+pub struct Tally(Arc<Mutex<Counters>>);
+
+impl Tally {
+    /// Increments a counter.
+    pub fn add(&self, group: &'static str, name: &str) {
+        *self.lock().entry(group).or_default().entry(name.to_owned()).or_default() += 1;
+    }
+
+    /// The counters of a group, by name.
+    pub fn group(&self, group: &str) -> BTreeMap<String, u64> {
+        self.lock().get(group).cloned().unwrap_or_default()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Counters> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -14,7 +14,7 @@ use symbolon_engine::history::Details;
 use super::targets::StepCounts;
 use super::{Run, Stage, logouts, stand};
 use crate::checks::{Calm, End, Failure, FinalState, same_entries};
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, Tally};
 use crate::history::{History, Kind};
 use crate::model::{Meaning, Sense};
 use crate::plan::Plan;
@@ -36,6 +36,8 @@ pub struct Verdict {
     pub steps: StepCounts,
     /// How often the run reached each rare situation.
     pub coverage: Coverage,
+    /// What the run exercised: routes, collections, credentials and so on.
+    pub tally: Tally,
     /// The history of the run, if it was recorded.
     pub history: Option<Box<History>>,
     /// Node states, disk writes and client operations, if the run was inspected.
@@ -84,6 +86,7 @@ pub fn verdict(run: &mut Run, (converged_ms, failure): (Option<u64>, Option<Fail
         plan,
         steps,
         coverage: run.coverage,
+        tally: run.tally.clone(),
         history,
         details,
     }

@@ -28,7 +28,7 @@ use super::names::Names;
 use super::nodes::Nodes;
 use super::outages::AppOutages;
 use crate::checks::{Checks, Minted, Observation};
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, Tally};
 use crate::history::Recorder;
 use crate::model::Judgement;
 use crate::plan::verb::Admission;
@@ -53,6 +53,8 @@ pub struct Run {
     pub counts: Counts,
     pub said: Said,
     pub coverage: Coverage,
+    /// What the run exercised: routes, collections, credentials and so on.
+    pub tally: Tally,
     /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
     pub healed: bool,
@@ -142,6 +144,7 @@ impl Run {
             counts: Counts::default(),
             said: Said::default(),
             coverage: Coverage::default(),
+            tally: Tally::default(),
             recorder: None,
             healed: false,
             trouble: None,
