@@ -12,7 +12,9 @@ use crate::coverage::Situation;
 use crate::guidance::{Probe, outline};
 use crate::mutants::CATALOGUE;
 use crate::plan::patterns::Origin;
-use crate::plan::{Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http};
+use crate::plan::{
+    Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http, draw_mixed,
+};
 use crate::worlds::core_mode::{self, Planted};
 use crate::worlds::{Cannot, turmoil_mode};
 
@@ -121,6 +123,7 @@ impl symbolon_engine::World for Simulation {
     /// a storm.
     fn draw(&self, seed: u64) -> Plan {
         let plan = match self.world {
+            _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7 | 9) => draw_mixed(seed, self.world == World::Whole),
             World::Quick if seed % 10 == 5 => draw_everyday(seed),
             _ if seed % 20 == 13 => draw_codes(seed),
             World::Quick => draw(seed),

@@ -152,6 +152,7 @@ impl Check for Recovery {
             Observation::Recovery(RecoveryStep::Accepting) => {
                 node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
             }
+            Observation::Recovery(RecoveryStep::AcceptingClock) => {}
             Observation::Recovery(step) => node.is_restored = *step == RecoveryStep::Restored,
             Observation::Noted(
                 Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },

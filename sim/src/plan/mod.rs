@@ -18,11 +18,13 @@ mod everyday;
 mod everyday_http;
 mod expect;
 mod fault_profile;
+mod fault_schedule;
 mod full_disk;
 mod hints;
 mod invited;
 mod linked;
 mod membership;
+mod mixed;
 mod names;
 mod orderly;
 mod outages;
@@ -53,6 +55,7 @@ pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs
 #[doc(hidden)]
 pub use fault_profile::FaultProfile as Weather;
 pub use fault_profile::{ClockError, FaultProfile, Range, Slow};
+pub use mixed::draw_mixed;
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;
 pub use read::PlanError;
@@ -101,6 +104,9 @@ pub struct Plan {
     /// Whether the nodes are a cluster at the beginning.
     #[serde(default, skip_serializing_if = "is_default")]
     pub start: Start,
+    /// Whether the cluster has a cluster key even if no step admits or expels a node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cluster_key: bool,
     /// Nodes that do not run until a step starts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
@@ -184,6 +190,7 @@ impl Plan {
             origin: patterns::Origin::default(),
             nodes: names::numbered(nodes),
             start: Start::default(),
+            cluster_key: false,
             absent: Vec::new(),
             newcomers: Vec::new(),
             uninvited: Vec::new(),
@@ -256,7 +263,7 @@ impl Plan {
 
     /// Whether the cluster has a cluster key, which it needs to admit and expel nodes.
     pub fn has_cluster_key(&self) -> bool {
-        !self.newcomers.is_empty() || self.expels()
+        self.cluster_key || !self.newcomers.is_empty() || self.expels()
     }
 
     /// Whether a step expels a node.

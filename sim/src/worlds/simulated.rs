@@ -147,40 +147,50 @@ pub fn bytes<const N: usize>(chance: KeyedRng) -> [u8; N] {
 
 /// The clocks of a node: an exact monotonic clock, and a wall clock that may be wrong. It dereferences to the latter.
 #[derive(Clone, Copy)]
-pub struct Clock(faults::Clock);
+pub struct Clock {
+    wall: faults::Clock,
+    /// The calendar time that `skip-time` steps have added.
+    pub skipped_ms: u64,
+}
 
 impl Clock {
     /// The clock of a node at the beginning.
     pub fn new(plan: &Plan, place: usize) -> Clock {
         let error = plan.clocks.get(&plan.nodes[place]).copied().unwrap_or_default();
-        Clock(faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm))
+        Clock { wall: faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm), ..Clock::default() }
     }
 
     /// The readings of the node's clocks at this true time.
     pub fn now(&self, at_ms: u64) -> Now {
-        Now { tick: Tick(at_ms), wall: Wall(self.0.read(at_ms)) }
+        Now { tick: Tick(at_ms), wall: Wall(self.wall.read(at_ms) + self.skipped_ms) }
+    }
+
+    /// The number of the latest fault, while the wall clock has one.
+    pub fn fault(&self) -> Option<u64> {
+        let mut corrected = self.wall;
+        corrected.end_fault(None).then_some(self.wall.steps)
     }
 
     /// Offsets the wall clock by `by_ms`, in place of any earlier step. Returns the number of this fault.
     pub fn step(&mut self, by_ms: i64) -> u64 {
-        self.0.step(by_ms)
+        self.wall.step(by_ms)
     }
 
     /// Stops the wall clock. Returns the number of this fault.
     pub fn freeze(&mut self, at_ms: u64) -> u64 {
-        self.0.freeze(at_ms)
+        self.wall.freeze(at_ms)
     }
 
     /// Ends the faults of the wall clock. Given the number of a fault, this does nothing if a later fault has happened.
     /// Returns whether the clock changes.
     pub fn right(&mut self, step: Option<u64>) -> bool {
-        self.0.end_fault(step)
+        self.wall.end_fault(step)
     }
 }
 
 impl Default for Clock {
     fn default() -> Clock {
-        Clock(faults::Clock::new(EPOCH_MS, 0, 0))
+        Clock { wall: faults::Clock::new(EPOCH_MS, 0, 0), skipped_ms: 0 }
     }
 }
 
@@ -188,13 +198,13 @@ impl Deref for Clock {
     type Target = faults::Clock;
 
     fn deref(&self) -> &faults::Clock {
-        &self.0
+        &self.wall
     }
 }
 
 impl DerefMut for Clock {
     fn deref_mut(&mut self) -> &mut faults::Clock {
-        &mut self.0
+        &mut self.wall
     }
 }
 

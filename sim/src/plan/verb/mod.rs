@@ -279,6 +279,7 @@ verbs! {
     "tear-disk" TearDisk Fault,
     "step-clock" StepClock Fault,
     "freeze-clock" FreezeClock Fault,
+    "skip-time" SkipTime Fault,
     "accept-clock" AcceptClock Command,
     "replay" Replay Fault,
     "forge" Forge Fault,

@@ -50,6 +50,8 @@ pub(super) struct CoreNode {
 #[derive(Default)]
 pub(super) struct CoreDisk {
     pub stored: Stored,
+    /// Whether a commit of the running process has failed.
+    pub has_failed: bool,
     pub writes: WriteQueue<(WriteId, Vec<Row>)>,
 }
 

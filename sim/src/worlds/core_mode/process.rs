@@ -14,7 +14,7 @@ use crate::history::{Kind, WriteOutcome};
 use crate::plan::{Start, Verb};
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated;
-use crate::worlds::stage::{acts, answers};
+use crate::worlds::stage::{acts, answers, conditions};
 
 const DISK: u64 = 200;
 pub(super) const CRASH: u64 = 201;
@@ -42,6 +42,8 @@ impl CoreWorld<'_> {
         let batches = match self.nodes[node].disk.writes.finish_commit(commit) {
             Some(CommitOutcome::Durable(batches)) => batches,
             Some(CommitOutcome::Failed(_)) => {
+                self.nodes[node].disk.has_failed = true;
+                conditions::update(self);
                 self.told(|recorder| recorder.writes_failed(node));
                 return self.handle(node, Event::WriteFailed { reason: "planned".into() });
             }
@@ -72,6 +74,7 @@ impl CoreWorld<'_> {
         place.replica = None;
         place.paused.end_all();
         place.tick_at = None;
+        place.disk.has_failed = false;
         place.incarnation += 1;
         let crash = place.disk.writes.crash(draw, 0); // Batches are atomic. The `tear-disk` step damages a stored row.
         crash.kept.into_iter().for_each(|(_, batch)| self.land(node, batch));

@@ -20,7 +20,7 @@ use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
 use crate::worlds::nodes::{FaultEnd, Nodes};
-use crate::worlds::stage::{Run, Stage, acts};
+use crate::worlds::stage::{NodeFaults, Run, Stage, acts};
 
 /// After one in this many introspections, forged copies of the token are presented to the node too.
 const FORGED: usize = 4;
@@ -252,6 +252,24 @@ impl Stage for CoreWorld<'_> {
 
     fn wake(&mut self, at_ms: u64) {
         CoreWorld::schedule(self, at_ms, WorldEvent::Act);
+    }
+
+    fn faults(&self, node: usize) -> NodeFaults {
+        let place = &self.nodes[node];
+        let is_blocked = |to: &usize| self.cut.has((node, *to)) || self.clogged.has((node, *to));
+        NodeFaults {
+            process: place.replica.as_ref().map(|_| place.incarnation),
+            is_paused: place.paused.is_paused(),
+            has_slow_disk: place.disk.writes.slow_ms > 0,
+            has_failing_disk: place.disk.writes.fails,
+            has_failed_disk: place.disk.has_failed,
+            clock_fault: place.clock.fault(),
+            blocked: (0..self.nodes.len()).filter(is_blocked).collect(),
+        }
+    }
+
+    fn advance_calendar(&mut self, span_ms: u64) {
+        self.nodes.iter_mut().for_each(|node| node.clock.skipped_ms += span_ms);
     }
 
     fn member(&self, node: usize) -> Member {

@@ -2,7 +2,6 @@
 
 use super::world::CoreWorld;
 use crate::history::{MOST, Opener, Place, Recorder};
-use crate::worlds::simulated::EPOCH_MS;
 
 impl CoreWorld<'_> {
     pub(super) fn record(&mut self) {
@@ -33,7 +32,7 @@ impl CoreWorld<'_> {
             return;
         };
         let wall = self.nodes[node].now(at_ms).wall.0;
-        let offset_ms = wall as i64 - (EPOCH_MS + at_ms) as i64;
+        let offset_ms = wall as i64 - self.run.conditions.calendar_ms(at_ms) as i64;
         recorder.clock(node, offset_ms, jumped);
     }
 }

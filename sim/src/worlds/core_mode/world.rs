@@ -22,7 +22,7 @@ use crate::worlds::links::Busy;
 use crate::worlds::nodes::FaultEnd;
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated;
-use crate::worlds::stage::{Run, acts, told};
+use crate::worlds::stage::{Run, acts, conditions, told};
 
 /// A node that is woken more often than this within one millisecond is in an endless loop.
 const MOST_TICKS: u32 = 100;
@@ -137,10 +137,13 @@ impl CoreWorld<'_> {
             WorldEvent::Commits { node, commit } => self.commits(node, commit),
             WorldEvent::Act => acts::go_on(self),
             WorldEvent::Awaits(asking) => self.go_on_if_agreed(asking),
-            WorldEvent::Starts { node } => self.start(node),
+            WorldEvent::Starts { node } => conditions::around(self, |stage| stage.start(node)),
             WorldEvent::ScansLogouts(task) => self.scan_logouts(task),
-            WorldEvent::Ends(end) => end(self),
-            WorldEvent::GivesUp { node, incarnation } => self.give_up(node, incarnation),
+            WorldEvent::Ends(end) => conditions::around(self, |stage| end(stage)),
+            WorldEvent::GivesUp { node, incarnation } => {
+                self.give_up(node, incarnation);
+                conditions::update(self);
+            }
         }
     }
 

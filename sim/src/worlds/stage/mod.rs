@@ -3,6 +3,7 @@
 
 pub mod acts;
 pub mod answers;
+pub mod conditions;
 pub mod end;
 mod logouts;
 mod newcomers;
@@ -21,6 +22,7 @@ use symbolon_core::state::View;
 use symbolon_core::time::Now;
 use symbolon_engine::Counts;
 
+pub use self::conditions::{Conditions, NodeFaults};
 use super::calls::{Questions, Requests};
 use super::lies::{Member, Said, Sealed};
 use super::look::Stand;
@@ -40,6 +42,7 @@ pub struct Run {
     pub chance: KeyedRng,
     pub script: acts::Script,
     pub checks: Checks,
+    pub conditions: Conditions,
     pub names: Names,
     pub targets: targets::Targets,
     pub app_outages: AppOutages,
@@ -81,6 +84,13 @@ pub trait Stage: Nodes {
     fn pass_until(&mut self, end_ms: u64) -> bool;
     /// Makes sure that the plan goes on at this time, or soon after it.
     fn wake(&mut self, at_ms: u64);
+
+    /// The faults that are injected into a node now.
+    fn faults(&self, _node: usize) -> NodeFaults {
+        NodeFaults::default()
+    }
+    /// Advances the wall clocks of all nodes and callers.
+    fn advance_calendar(&mut self, _span_ms: u64) {}
 
     /// A node with its secret keys, as an attacker who stole them sees it.
     fn member(&self, node: usize) -> Member;
@@ -133,6 +143,7 @@ impl Run {
             chance: KeyedRng::of(plan.seed, 50),
             script: acts::Script::default(),
             checks: Checks::new(plan),
+            conditions: Conditions::new(plan),
             names: Names::default(),
             app_outages: AppOutages::default(),
             targets: targets::Targets::default(),

@@ -24,6 +24,12 @@ pub fn accept(nodes: &mut dyn Nodes, node: usize) {
     nodes.accept_database(node);
 }
 
+/// Runs the command that accepts the clock of a node.
+pub fn accept_clock(nodes: &mut dyn Nodes, node: usize) {
+    observe(nodes, node, RecoveryStep::AcceptingClock);
+    nodes.accept_clock(node);
+}
+
 /// Schedules the operator's checks, in a plan that disturbs clocks or loses data.
 pub(super) fn watch(stage: &mut dyn Stage) {
     if stage.plan().steps().any(|step| matches!(step.verb, Verb::StepClock(_) | Verb::FreezeClock(_))) {
@@ -58,7 +64,7 @@ fn accept_unconfirmable_clocks(nodes: &mut dyn Nodes) {
         let running = views.iter().filter(|(_, peer)| view.pinned.contains_key(&peer.identity.node)).count();
         let has_majority = peers > 0 && (running + 1) * 2 > peers + 1;
         if !has_majority && view.readiness.reasons.iter().any(|(name, _)| name.starts_with("clock_")) {
-            nodes.accept_clock(*node);
+            accept_clock(nodes, *node);
         }
     }
 }

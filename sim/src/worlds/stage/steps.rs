@@ -118,7 +118,7 @@ fn heal_one(stage: &mut dyn Stage, node: usize) {
             Box::new(move |nodes| {
                 let view = nodes.stage().and_then(|stage| stage.view(node));
                 if view.is_some_and(|view| !view.readiness.is_ready()) {
-                    nodes.accept_clock(node);
+                    super::recovery::accept_clock(nodes, node);
                 }
             }),
         );

@@ -8,10 +8,18 @@ use symbolon_core::time::Now;
 use symbolon_server::runtime::ports::Clock;
 
 use super::place::Place;
+use crate::worlds::simulated::EPOCH_MS;
 
 thread_local! {
     /// The time that the run on this thread has skipped while no node was running. Turmoil's clock does not count it.
     pub(super) static SKIPPED_MS: Cell<u64> = const { Cell::new(0) };
+    /// The true Unix time minus the time of the run. `skip-time` steps advance it.
+    pub(super) static CALENDAR_START_MS: Cell<u64> = const { Cell::new(EPOCH_MS) };
+}
+
+/// The true Unix time in milliseconds. Only code on a simulated host can ask for it.
+pub(super) fn calendar_ms() -> u64 {
+    CALENDAR_START_MS.get() + true_ms()
 }
 
 /// The true time since the beginning of the run. Only code on a simulated host can ask for it.

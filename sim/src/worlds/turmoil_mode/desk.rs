@@ -7,12 +7,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use symbolon_core::time::Wall;
 use tokio::sync::mpsc;
 
-use super::clock::true_ms;
+use super::clock::calendar_ms;
 use super::network::PORT;
 use super::socket::Socket;
 use crate::worlds::client::api::Api;
 use crate::worlds::client::http::{Http, Open, Opening, speak};
-use crate::worlds::simulated::EPOCH_MS;
 
 pub(super) const DESK: &str = "desk";
 
@@ -47,7 +46,7 @@ pub(super) async fn sit(jobs: Jobs) -> turmoil::Result {
 
 /// The endpoints of a node, as seen from the callers' simulated host.
 pub(super) fn api(node: &str) -> Api {
-    Api::new(Http::new(node, Arc::new(To(node.into())))).with_clock(|| Wall(EPOCH_MS + true_ms()))
+    Api::new(Http::new(node, Arc::new(To(node.into())))).with_clock(|| Wall(calendar_ms()))
 }
 
 struct To(Arc<str>);

@@ -10,6 +10,7 @@ use symbolon_core::link::Secrets;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
 
+use super::clock::CALENDAR_START_MS;
 use super::desk::DESK;
 use super::record::Seen;
 use super::world::TurmoilWorld;
@@ -23,7 +24,7 @@ use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
 use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::planted::Planted;
-use crate::worlds::stage::{Run, Stage, acts};
+use crate::worlds::stage::{NodeFaults, Run, Stage, acts};
 
 impl TurmoilWorld {
     /// Whether the process runs, and was not asked to end.
@@ -376,6 +377,26 @@ impl Stage for TurmoilWorld {
     /// This world polls the plan in every time step, and only has to know how much time it may skip.
     fn wake(&mut self, at_ms: u64) {
         self.wakes_ms = at_ms;
+    }
+
+    fn faults(&self, node: usize) -> NodeFaults {
+        let process = self.stays(node).then(|| self.incarnation(node));
+        let (disk, sky) = (self.places[node].disk(), self.weather.sky());
+        let is_blocked = |to: &usize| self.cut.has((node, *to)) || sky.clogged.has((node, *to));
+        NodeFaults {
+            process,
+            is_paused: self.pauses[node].is_paused(),
+            has_slow_disk: disk.writes.slow_ms > 0,
+            has_failing_disk: disk.writes.fails,
+            has_failed_disk: self.liveness.has_failed_disk(node),
+            clock_fault: self.places[node].clock().fault(),
+            blocked: (0..self.places.len()).filter(is_blocked).collect(),
+        }
+    }
+
+    fn advance_calendar(&mut self, span_ms: u64) {
+        CALENDAR_START_MS.set(CALENDAR_START_MS.get() + span_ms);
+        self.places.iter().for_each(|place| place.clock().skipped_ms += span_ms);
     }
 
     fn member(&self, node: usize) -> Member {

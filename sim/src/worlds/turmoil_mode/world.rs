@@ -16,7 +16,7 @@ use turmoil::Sim;
 use super::answers::{Inbox, Uptime};
 use super::caller::HttpCaller;
 use super::capture::{self, Traffic};
-use super::clock::SKIPPED_MS;
+use super::clock::{CALENDAR_START_MS, SKIPPED_MS};
 use super::desk::{self, DESK, Desk};
 use super::gateway::Errands;
 use super::host;
@@ -34,7 +34,7 @@ use crate::plan::{Plan, Start};
 use crate::worlds::nodes::{FaultEnd, Nodes};
 use crate::worlds::planted::Planted;
 use crate::worlds::simulated::{self, EPOCH_MS};
-use crate::worlds::stage::{Run, Stage, acts};
+use crate::worlds::stage::{Run, Stage, acts, conditions};
 
 /// The most TCP segments in flight on one stream, and the most callers that wait to be accepted.
 const TCP_CAPACITY: usize = 1024;
@@ -100,6 +100,7 @@ impl TurmoilWorld {
     /// The world may have a planted bug. With `RunMode::WithHistory`, it keeps the steps of its trace as well as a history.
     pub(super) fn new(plan: &Plan, planted: Option<Planted>, how: RunMode) -> TurmoilWorld {
         SKIPPED_MS.set(0);
+        CALENDAR_START_MS.set(EPOCH_MS);
         capture::begin(None);
         // Discards a panic of an earlier run on this thread.
         panics::take();
@@ -170,7 +171,8 @@ impl TurmoilWorld {
     /// Lets one step of time pass. Returns false once something has failed.
     pub(super) fn pass(&mut self) -> bool {
         while let Some(entry) = self.ends.first_entry().filter(|entry| entry.key().0 <= self.at_ms) {
-            entry.remove()(self);
+            let end = entry.remove();
+            conditions::around(self, |stage| end(stage));
         }
         if !self.run.healed && self.are_up() {
             acts::go_on(self);
@@ -191,6 +193,7 @@ impl TurmoilWorld {
         self.hear_of_lies();
         self.check_liveness();
         self.respawn();
+        conditions::update(self);
         self.run.holds()
     }
 

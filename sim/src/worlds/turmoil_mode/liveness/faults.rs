@@ -3,7 +3,6 @@
 use super::super::world::TurmoilWorld;
 use super::period::Period;
 use crate::plan::{FaultProfile, Plan, Start, What};
-use crate::worlds::simulated::{Clock, EPOCH_MS};
 use crate::worlds::{Nodes, Stage};
 
 /// A node without reachable peers trusts a clock that has been stable for a minute. This leaves a margin for sampling.
@@ -101,7 +100,7 @@ fn is_faulty(weather: &FaultProfile) -> bool {
 fn sample_process(world: &mut TurmoilWorld, node: usize) {
     let (at_ms, is_up, process) = (world.at_ms, world.stays(node), world.incarnation(node));
     let (place, timeline) = (&world.places[node], &mut world.liveness.nodes[node]);
-    timeline.was_long_down |= at_ms > LONG_ABSENCE_MS && timeline.down.covers(at_ms - LONG_ABSENCE_MS);
+    timeline.was_long_down |= world.run.conditions.longest_stop_ms() > LONG_ABSENCE_MS;
     timeline.down.set(!is_up, at_ms);
     timeline.paused.set(world.pauses[node].is_paused(), at_ms);
     timeline.data_loss.set(place.incarnation().disk_is_another, at_ms);
@@ -115,7 +114,7 @@ fn sample_process(world: &mut TurmoilWorld, node: usize) {
 fn sample_clock(world: &mut TurmoilWorld, node: usize) {
     let (at_ms, wall, plan) = (world.at_ms, world.now(node).wall, &world.run.plan);
     let drift_ms = plan.gossip.config().max_clock_drift.as_millis() as u64;
-    let error_ms = wall.0 as i64 - (EPOCH_MS + at_ms) as i64;
+    let error_ms = wall.0 as i64 - world.run.conditions.calendar_ms(at_ms) as i64;
     let liveness = &mut world.liveness;
     let others_are_right = liveness.nodes.iter().enumerate().all(|(other, it)| other == node || !it.had_wrong_clock);
     // After the heal an operator may confirm clocks, and a hostile member can confirm any clock.
@@ -123,7 +122,7 @@ fn sample_clock(world: &mut TurmoilWorld, node: usize) {
     let timeline = &mut liveness.nodes[node];
     // Two clocks that are each within a third of the allowed drift accept each other, even over a slow link.
     timeline.had_wrong_clock |=
-        wall != Clock::new(plan, node).now(at_ms).wall || error_ms.unsigned_abs() > drift_ms / 3;
+        world.places[node].clock().fault().is_some() || error_ms.unsigned_abs() > drift_ms / 3;
     let has_jumped =
         timeline.clock_error_ms.replace(error_ms).is_some_and(|former| former.abs_diff(error_ms) > 2 * drift_ms);
     let is_alone = error_ms.unsigned_abs() > 2 * drift_ms && others_are_right && !may_be_confirmed;

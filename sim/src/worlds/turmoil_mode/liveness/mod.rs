@@ -96,6 +96,10 @@ impl Liveness {
         }))
     }
 
+    pub(super) fn has_failed_disk(&self, node: usize) -> bool {
+        self.nodes[node].disk_failed.is_active()
+    }
+
     /// Records an event of a node.
     pub(super) fn observe(&mut self, at_ms: u64, node: usize, event: &Seen) {
         self.nodes[node].observe(at_ms, event);
