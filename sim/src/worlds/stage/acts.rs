@@ -170,7 +170,10 @@ fn begin(stage: &mut dyn Stage, act: &Act, step: &Step) -> bool {
     stage.run_mut().script.is_asking = false;
     match &step.verb {
         _ if step.at.is_some() => true,
-        Verb::SkipTime(_) => wait_until(stage, stage.run().script.last_hop_ms + 1),
+        Verb::SkipTime(_) => {
+            let end_ms = stage.run().script.last_hop_ms;
+            wait_until(stage, end_ms + 1)
+        }
         Verb::Restart(_) => wait_on(stage, act, Awaits::Ready(nodes), now_ms),
         _ => stage.run().script.calls.is_empty() || wait_on(stage, act, Awaits::Answers, now_ms),
     }
