@@ -28,6 +28,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     invitations::BUGS,
     imported_identities::BUGS,
     imports::BUGS,
+    super::readiness::BUGS,
     saml::BUGS,
 ];
 

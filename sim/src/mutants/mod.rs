@@ -29,6 +29,7 @@ mod member;
 mod names;
 mod pending;
 mod policies;
+mod readiness;
 mod saml;
 mod settings;
 

@@ -263,7 +263,10 @@ impl Plan {
 
     /// Whether the cluster has a cluster key, which it needs to admit and expel nodes.
     pub fn has_cluster_key(&self) -> bool {
-        self.cluster_key || !self.newcomers.is_empty() || self.expels()
+        self.cluster_key
+            || !self.newcomers.is_empty()
+            || self.expels()
+            || self.steps().any(|step| matches!(step.verb, Verb::Leave(_)))
     }
 
     /// Whether a step expels a node.
@@ -274,6 +277,13 @@ impl Plan {
     /// Whether a node is a member, which means that the other nodes pin it.
     pub fn invites(&self, place: usize) -> bool {
         !self.uninvited.contains(&self.nodes[place])
+    }
+
+    /// How long a node may take to serve while faults persist, in milliseconds. Waits for unreachable peers and their
+    /// clock votes end after two heartbeats, each followed by a failed round, and then the node tries its peers again.
+    pub fn recovery_ms(&self) -> u64 {
+        let gossip = self.gossip.config();
+        2_500 + (2 * (gossip.heartbeat + gossip.interval) + 3 * gossip.round_timeout).as_millis() as u64
     }
 
     /// How long the healed nodes may take to agree, in milliseconds. Lost rounds have to time out, the next ones wait

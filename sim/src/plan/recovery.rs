@@ -61,7 +61,7 @@ fn data_loss(draw: KeyedRng, node: u64, backup_ms: u64, at_ms: u64) -> Vec<Step>
         1 => vec![step(at_ms, node, TearDisk { yes: Yes, lasts }.into())],
         _ => vec![
             step(backup_ms, node, Backup { backup: BACKUP.into() }.into()),
-            step(at_ms, node, Restore { backup: BACKUP.into(), lasts }.into()),
+            step(at_ms, node, Restore { backup: BACKUP.into(), new_machine: false, lasts }.into()),
         ],
     }
 }

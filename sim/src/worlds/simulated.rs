@@ -20,7 +20,7 @@ use symbolon_core::wire::row;
 use symbolon_engine::faults::{self, Backups};
 
 use super::names::Names;
-use crate::plan::{KeyedRng, Plan, Verb};
+use crate::plan::{ClockError, KeyedRng, Plan, Verb};
 use crate::scripts;
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
@@ -149,20 +149,35 @@ pub fn bytes<const N: usize>(chance: KeyedRng) -> [u8; N] {
 #[derive(Clone, Copy)]
 pub struct Clock {
     wall: faults::Clock,
-    /// The calendar time that `skip-time` steps have added.
-    pub skipped_ms: u64,
+    error: ClockError,
 }
 
 impl Clock {
     /// The clock of a node at the beginning.
     pub fn new(plan: &Plan, place: usize) -> Clock {
         let error = plan.clocks.get(&plan.nodes[place]).copied().unwrap_or_default();
-        Clock { wall: faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm), ..Clock::default() }
+        Clock { wall: faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm), error }
     }
 
     /// The readings of the node's clocks at this true time.
     pub fn now(&self, at_ms: u64) -> Now {
-        Now { tick: Tick(at_ms), wall: Wall(self.wall.read(at_ms) + self.skipped_ms) }
+        Now { tick: Tick(at_ms), wall: Wall(self.wall.read(at_ms)) }
+    }
+
+    /// Advances the wall clock of a stopped node permanently.
+    pub fn skip(&mut self, span_ms: u64) {
+        self.error.offset.0 += span_ms as i64;
+        let steps = self.wall.steps;
+        self.wall = faults::Clock::new(EPOCH_MS, self.error.offset.0, self.error.ppm);
+        self.wall.steps = steps;
+    }
+
+    /// Ends any fault because the node starts, perhaps with a new error.
+    pub fn boot(&mut self, error_ms: Option<i64>) {
+        self.wall.end_fault(None);
+        if let Some(error_ms) = error_ms {
+            self.wall.step(error_ms);
+        }
     }
 
     /// The number of the latest fault, while the wall clock has one.
@@ -190,7 +205,7 @@ impl Clock {
 
 impl Default for Clock {
     fn default() -> Clock {
-        Clock { wall: faults::Clock::new(EPOCH_MS, 0, 0), skipped_ms: 0 }
+        Clock { wall: faults::Clock::new(EPOCH_MS, 0, 0), error: ClockError::default() }
     }
 }
 
@@ -246,6 +261,13 @@ impl Stored {
             meta.put_back(made).ok()
         });
         self.apply(marked.into_iter().collect());
+    }
+
+    /// Replaces everything by a backup, including the list of members, as `symbolon restore` does on a new machine.
+    pub fn restore_members(&mut self, backup: &str) {
+        self.rows = self.copies.replacement(Some(backup)).unwrap_or_default();
+        let meta = testkit::rows(&self.rows).find(|row| row.table == Table::Meta);
+        self.apply(meta.and_then(|meta| meta.with_restored_members().ok()).into_iter().collect());
     }
 
     /// Cuts one row in half, and returns what remains of it.

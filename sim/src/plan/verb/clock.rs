@@ -114,3 +114,47 @@ impl Describe for SkipTime {
         })
     }
 }
+
+/// Restarts the node with a wrong wall clock.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BootClock {
+    #[serde(rename = "boot-clock")]
+    pub time: BootTime,
+    /// The fault also ends when the process starts again.
+    #[serde(rename = "for")]
+    pub lasts: Option<Span>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(expecting = "expected \"1970\" or a shift such as \"-3h\"")]
+pub enum BootTime {
+    #[serde(rename = "1970")]
+    UnixEpoch,
+    #[serde(untagged)]
+    Shifted(Shift),
+}
+
+impl Describe for BootClock {
+    fn action(&self) -> Action<'_> {
+        let time = match self.time {
+            BootTime::UnixEpoch => "in 1970".into(),
+            BootTime::Shifted(by) => format!("off by {by}"),
+        };
+        let title = format!("restart with the clock {time}{}", lasting(self.lasts));
+        Action::new(title).unreal(Some(REAL_CLOCKS)).acts(move |nodes, node| {
+            let Some(stage) = nodes.stage() else { return };
+            let error_ms = match self.time {
+                // The operating system takes some seconds to start the node.
+                BootTime::UnixEpoch => 10_000 - stage.run().conditions.calendar_ms(stage.at_ms()) as i64,
+                BootTime::Shifted(by) => by.0,
+            };
+            stage.kill(node);
+            conditions::set_host(stage, node, |host| host.boot_error_ms = Some(error_ms));
+            stage.start(node);
+            if let fault @ Some(_) = stage.faults(node).clock_fault {
+                nodes.after(self.lasts, move |nodes| nodes.right_clock(node, fault));
+            }
+        })
+    }
+}

@@ -13,6 +13,7 @@ mod code;
 mod device;
 mod disk;
 mod errand;
+mod host;
 mod hostile;
 mod join;
 mod link;
@@ -41,6 +42,7 @@ pub use code::*;
 pub use device::*;
 pub use disk::*;
 pub use errand::*;
+pub use host::*;
 pub use hostile::*;
 pub use join::*;
 pub use link::*;
@@ -219,6 +221,7 @@ verbs! {
     "revoke-node-invitation" RevokeNodeInvitation Request,
     "join" Join Request,
     "expel" Expel Request,
+    "leave" Leave Request,
     "end-sessions" EndSessions Request,
     "end-everything" EndEverything Request,
     "add-user" AddUser Request,
@@ -261,6 +264,8 @@ verbs! {
     "partition" Partition Fault,
     "cut" Cut Fault,
     "clog" Clog Fault,
+    "slow-link" SlowLink Fault,
+    "silence" Silence Fault,
     "app-down" AppDown Fault,
     "heal" Heal Care,
     "kill" Kill Fault,
@@ -274,11 +279,14 @@ verbs! {
     "restore-backup" RestoreBackup Fault,
     "restore" Restore Fault,
     "accept-database" AcceptDatabase Command,
+    "resume-node" ResumeNode Command,
+    "fill-disk" FillDisk Fault,
     "slow-disk" SlowDisk Fault,
     "fail-disk" FailDisk Fault,
     "tear-disk" TearDisk Fault,
     "step-clock" StepClock Fault,
     "freeze-clock" FreezeClock Fault,
+    "boot-clock" BootClock Fault,
     "skip-time" SkipTime Fault,
     "accept-clock" AcceptClock Command,
     "replay" Replay Fault,

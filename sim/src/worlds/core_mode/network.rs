@@ -8,6 +8,7 @@ use symbolon_core::time::Wall;
 use super::world::{CoreWorld, ReplyTo, WorldEvent, name};
 use crate::checks::Observation;
 use crate::history::{Loss, MOST, Place};
+use crate::worlds::stage::conditions::transfer_ms;
 use crate::worlds::weather::MessageFaults;
 
 const LINK: u64 = 300;
@@ -26,6 +27,9 @@ impl CoreWorld<'_> {
         if !self.run.healed {
             fate.span_ms += self.busy.wait_ms((from, to), bytes, weather, self.at_ms);
         }
+        let hosts = &self.run.conditions.hosts;
+        fate.span_ms += transfer_ms(hosts, (from, to), bytes);
+        fate.silent |= hosts[to].is_silent && self.cut.has((from, to));
         let loss = if self.cut.has((from, to)) { Some(Loss::Cut) } else { fate.lost.then_some(Loss::Weather) };
         (fate, loss)
     }
@@ -112,7 +116,7 @@ impl CoreWorld<'_> {
         let down = self.nodes[to].replica.is_none();
         if down || self.cut.has((from, to)) {
             self.told(|recorder| recorder.lost(message, if down { Loss::Down } else { Loss::Cut }));
-            if let Some(reply_to) = reply_to {
+            if let Some(reply_to) = reply_to.filter(|_| !self.run.conditions.hosts[to].is_silent) {
                 self.schedule(
                     self.at_ms + 1,
                     WorldEvent::Returns { to: reply_to, outcome: Err(None), message: MOST },

@@ -99,7 +99,7 @@ impl CoreWorld<'_> {
             return;
         }
         let place = &mut self.nodes[node];
-        place.clock.right(None); // A restart ends any fault of the clock.
+        place.clock.boot(self.run.conditions.hosts[node].boot_error_ms.take());
         place.incarnation += 1;
         let incarnation = place.incarnation;
         let draw = self.run.chance.at(BOOT).at(node as u64).at(incarnation);

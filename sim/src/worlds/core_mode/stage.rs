@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::admin::AcceptDatabase;
+use symbolon_core::admin::{AcceptDatabase, Resume};
 use symbolon_core::crypto::Crypto;
 use symbolon_core::oauth::{Proof, verify};
 use symbolon_core::replica::Event;
@@ -269,7 +269,25 @@ impl Stage for CoreWorld<'_> {
     }
 
     fn advance_calendar(&mut self, span_ms: u64) {
-        self.nodes.iter_mut().for_each(|node| node.clock.skipped_ms += span_ms);
+        self.nodes.iter_mut().for_each(|node| node.clock.skip(span_ms));
+    }
+
+    fn retry_disk(&mut self, node: usize) {
+        if self.nodes[node].disk.has_failed {
+            self.crash(node);
+            CoreWorld::start(self, node);
+        }
+    }
+
+    fn restore_members(&mut self, node: usize, backup: &str) {
+        self.nodes[node].disk.stored.restore_members(backup);
+    }
+
+    fn resume_node(&mut self, node: usize, peer: Option<String>) {
+        let number = self.run.name_call();
+        acts::asked(self, number);
+        let resume = |asker: super::Asker| async move { asker.ask(Resume { peer }).await.map(|_| Heard::Done) };
+        self.begin(node, number, Box::new(move |asker| Box::pin(resume(asker))));
     }
 
     fn member(&self, node: usize) -> Member {

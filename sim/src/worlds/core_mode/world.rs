@@ -124,6 +124,9 @@ impl CoreWorld<'_> {
         }
         self.told(|recorder| recorder.at(at_ms));
         self.happen(event);
+        if self.run.conditions.is_sample_due(at_ms) {
+            conditions::update(self);
+        }
         self.run.checks.failure().is_none() && self.run.trouble.is_none()
     }
 

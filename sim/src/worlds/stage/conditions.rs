@@ -1,8 +1,32 @@
 //! Records the injected faults in a form that depends neither on the mode nor on the state of the product.
 
-use super::Stage;
+use std::num::NonZeroU64;
+
+use super::{Stage, serving};
 use crate::plan::{FaultProfile, Plan};
+use crate::worlds::Nodes;
 use crate::worlds::simulated::EPOCH_MS;
+
+/// While no fault changes, the readiness of the nodes is checked at this interval.
+const SAMPLE_MS: u64 = 100;
+
+/// The faults of a node's machine. Steps set them here, and both modes read them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HostFaults {
+    /// Requests that cannot reach the node time out instead of failing at once.
+    pub is_silent: bool,
+    pub has_silent_address: bool,
+    pub kib_per_s: Option<NonZeroU64>,
+    pub is_disk_full: bool,
+    /// The error of the wall clock at the next start.
+    pub boot_error_ms: Option<i64>,
+}
+
+/// The time that slow links add to a message between two hosts.
+pub fn transfer_ms(hosts: &[HostFaults], (from, to): (usize, usize), bytes: usize) -> u64 {
+    let slowest = [from, to].into_iter().filter_map(|node| hosts.get(node)?.kib_per_s).min();
+    slowest.map_or(0, |kib_per_s| bytes as u64 * 1000 / 1024 / kib_per_s)
+}
 
 /// The faults that are injected into one node at one instant.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,12 +50,15 @@ struct NodeConditions {
     faults: NodeFaults,
     /// The calendar time at which the process ended, while it is down.
     stopped_ms: Option<u64>,
+    started_ms: u64,
 }
 
 /// The faults of a run so far. The record is current whenever a step or a scheduled callback runs.
 #[derive(Clone, Default)]
 pub struct Conditions {
     nodes: Vec<NodeConditions>,
+    pub hosts: Vec<HostFaults>,
+    sampled_ms: u64,
     /// The time and the length of each skip of the calendar.
     skips: Vec<(u64, u64)>,
     longest_stop_ms: u64,
@@ -44,7 +71,11 @@ pub struct Conditions {
 
 impl Conditions {
     pub(super) fn new(plan: &Plan) -> Conditions {
-        Conditions { nodes: vec![NodeConditions::default(); plan.nodes.len()], ..Conditions::default() }
+        Conditions {
+            nodes: vec![NodeConditions::default(); plan.nodes.len()],
+            hosts: vec![HostFaults::default(); plan.nodes.len()],
+            ..Conditions::default()
+        }
     }
 
     /// The true Unix time at this time of the run, in milliseconds.
@@ -95,6 +126,21 @@ impl Conditions {
         self.is_lossy
     }
 
+    /// The current faults of a node.
+    pub fn faults(&self, node: usize) -> &NodeFaults {
+        &self.nodes[node].faults
+    }
+
+    /// The time at which the node's running process started.
+    pub fn started_ms(&self, node: usize) -> u64 {
+        self.nodes[node].started_ms
+    }
+
+    /// Whether [`update`] has to run although no fault has changed.
+    pub fn is_sample_due(&self, at_ms: u64) -> bool {
+        at_ms >= self.sampled_ms + SAMPLE_MS
+    }
+
     fn record(&mut self, at_ms: u64, node: usize, faults: NodeFaults, wall_ms: u64) {
         let calendar_ms = self.calendar_ms(at_ms);
         let node = &mut self.nodes[node];
@@ -108,16 +154,22 @@ impl Conditions {
         } else if node.faults.process.is_some() {
             node.stopped_ms = Some(calendar_ms);
         }
+        if node.faults.process != faults.process {
+            node.started_ms = at_ms;
+        }
         if node.faults != faults {
             (node.faults, self.changed_ms) = (faults, at_ms);
         }
     }
 }
 
-/// Brings the record up to date.
+/// Brings the record up to date, and checks the readiness of the nodes against it.
 pub fn update(stage: &mut dyn Stage) {
     let at_ms = stage.at_ms();
     for node in 0..stage.plan().nodes.len() {
+        if stage.run().conditions.hosts[node].is_disk_full {
+            stage.fail_disk(node, true);
+        }
         let (faults, wall) = (stage.faults(node), stage.now(node).wall);
         stage.run_mut().conditions.record(at_ms, node, faults, wall.0);
     }
@@ -125,8 +177,28 @@ pub fn update(stage: &mut dyn Stage) {
     let FaultProfile { slow, lost_requests, lost_replies, corrupt, truncated, bandwidth, .. } = run.plan.weather;
     let is_lossy =
         !run.healed && [slow.permille, lost_requests, lost_replies, corrupt, truncated, bandwidth] != [0; 6];
+    let is_lossy = is_lossy || run.conditions.hosts.iter().any(|host| host.kib_per_s.is_some());
     if std::mem::replace(&mut run.conditions.is_lossy, is_lossy) != is_lossy {
         run.conditions.changed_ms = at_ms;
+    }
+    if run.conditions.changed_ms == at_ms || run.conditions.is_sample_due(at_ms) {
+        run.conditions.sampled_ms = at_ms;
+        serving::check(stage);
+    }
+}
+
+/// Changes the faults of a simulated node's machine.
+pub fn set_host(nodes: &mut dyn Nodes, node: usize, change: impl FnOnce(&mut HostFaults)) {
+    if let Some(stage) = nodes.stage() {
+        change(&mut stage.run_mut().conditions.hosts[node]);
+    }
+}
+
+/// Frees space on the node's disk, if it is full.
+pub fn free_disk(stage: &mut dyn Stage, node: usize) {
+    if std::mem::take(&mut stage.run_mut().conditions.hosts[node].is_disk_full) {
+        stage.fail_disk(node, false);
+        stage.retry_disk(node);
     }
 }
 

@@ -12,7 +12,7 @@ use symbolon_engine::Counts;
 use symbolon_engine::history::Details;
 
 use super::targets::StepCounts;
-use super::{Run, Stage, logouts, stand};
+use super::{Run, Stage, logouts, recovery, serving, stand};
 use crate::checks::{Calm, End, Failure, FinalState, same_entries};
 use crate::coverage::{Coverage, Tally};
 use crate::history::{History, Kind};
@@ -113,10 +113,20 @@ fn calm(stage: &mut dyn Stage) -> Option<u64> {
 /// meanwhile, `Some(None)` if the nodes did not agree, and otherwise the time that they took.
 fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
     let healed_ms = stage.at_ms();
-    let end_ms = healed_ms + stage.plan().settle_ms();
+    let (mut end_ms, mut operator_ms) = (healed_ms + stage.plan().settle_ms(), healed_ms + recovery::INTERVAL_MS);
     while stage.at_ms() < end_ms {
         if !stage.pass_until(stage.at_ms() + stage.look_ms()) {
             return None;
+        }
+        if stage.at_ms() >= operator_ms {
+            operator_ms += recovery::INTERVAL_MS;
+            recovery::intervene(stage);
+        }
+        // The check `serving` decides whether a node may wait for its clock to settle.
+        let may_settle = stage.run().conditions.has_clock_fault_since(0)
+            && stage.at_ms() <= healed_ms + serving::CLOCK_SETTLING_MS;
+        if may_settle && members(stage).any(|node| recovery::reports(stage, node, "clock_")) {
+            end_ms = stage.at_ms() + stage.plan().settle_ms();
         }
         if agree(stage) {
             let after_ms = stage.at_ms() - healed_ms;

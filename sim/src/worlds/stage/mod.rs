@@ -9,6 +9,7 @@ mod logouts;
 mod newcomers;
 mod operations;
 pub mod recovery;
+pub mod serving;
 pub mod steps;
 pub mod targets;
 pub mod told;
@@ -43,6 +44,7 @@ pub struct Run {
     pub script: acts::Script,
     pub checks: Checks,
     pub conditions: Conditions,
+    pub serving: serving::Serving,
     pub names: Names,
     pub targets: targets::Targets,
     pub app_outages: AppOutages,
@@ -91,6 +93,12 @@ pub trait Stage: Nodes {
     }
     /// Advances the wall clocks of all nodes and callers.
     fn advance_calendar(&mut self, _span_ms: u64) {}
+    /// Reloads a node whose write has failed, in a mode without the production code that does so.
+    fn retry_disk(&mut self, _node: usize) {}
+    /// Replaces a stopped node's data and its list of members by those of a backup.
+    fn restore_members(&mut self, _node: usize, _backup: &str) {}
+    /// Runs `symbolon node resume`, perhaps with the ID of a peer.
+    fn resume_node(&mut self, _node: usize, _peer: Option<String>) {}
 
     /// A node with its secret keys, as an attacker who stole them sees it.
     fn member(&self, node: usize) -> Member;
@@ -144,6 +152,7 @@ impl Run {
             script: acts::Script::default(),
             checks: Checks::new(plan),
             conditions: Conditions::new(plan),
+            serving: serving::Serving::new(plan),
             names: Names::default(),
             app_outages: AppOutages::default(),
             targets: targets::Targets::default(),

@@ -56,7 +56,7 @@ pub(super) async fn live(
 
 async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]) -> Result<(), NodeError> {
     let listener = SimListener::bind().await.expect("a host that begins has its port to itself");
-    let (net, link) = net(place).await;
+    let (net, link) = net(place, weather.clone()).await;
     let lacks_cluster_key = place.incarnation().lacks_cluster_key;
     let config = place.incarnation().joined_config.clone().unwrap_or_else(|| place.config.clone());
     let setup = Setup {
@@ -91,8 +91,8 @@ async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]
 
 /// The network through which a node reaches its peers: HTTP, and the open replica links if the plan has a port for
 /// them.
-async fn net(place: &Arc<Place>) -> (Arc<dyn Net>, Option<Port>) {
-    let http = Arc::new(http());
+async fn net(place: &Arc<Place>, weather: Arc<NetworkFaults>) -> (Arc<dyn Net>, Option<Port>) {
+    let http = Arc::new(http(weather));
     if !place.keyring.has_port() {
         return (http, None);
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use symbolon_server::cluster::peer_http::HttpNet;
 use symbolon_server::net::dial::{Dial, Stream};
 use symbolon_server::net::server::Listen;
+use symbolon_server::net::tcp;
 use symbolon_server::pki::tls;
 use symbolon_server::runtime::ports::{Net, NetFault, Outgoing, Payload, Pending};
 use turmoil::net::TcpListener;
@@ -20,6 +21,7 @@ use super::record::Seen;
 use super::socket::Socket;
 use super::weather::{ExchangeFate, NetworkFaults, bytes_of};
 use crate::checks::Way;
+use crate::worlds::stage::conditions::transfer_ms;
 
 /// The port on which every node listens.
 pub(super) const PORT: u16 = 80;
@@ -32,6 +34,21 @@ impl Dial for SimDial {
             let stream = Socket::connect((host.as_str(), port)).await?;
             Ok(Box::new(stream) as Box<dyn Stream>)
         })
+    }
+}
+
+/// Connects to peers with the production code that chooses among the addresses of a host.
+struct PeerDial(Arc<NetworkFaults>);
+
+impl Dial for PeerDial {
+    fn dial(&self, host: String, port: u16) -> Pending<io::Result<Box<dyn Stream>>> {
+        let silent = self.0.has_silent_address(&host).then_some(None);
+        Box::pin(tcp::race(silent.into_iter().chain([Some(host)]).collect(), move |address| async move {
+            match address {
+                Some(host) => SimDial.dial(host, port).await,
+                None => std::future::pending().await,
+            }
+        }))
     }
 }
 
@@ -60,9 +77,9 @@ impl Listen for SimListener {
 }
 
 /// The HTTP client of production, over streams of the simulation.
-pub(super) fn http() -> HttpNet {
+pub(super) fn http(weather: Arc<NetworkFaults>) -> HttpNet {
     let trust = tls::client(None).expect("to trust nobody takes no file");
-    HttpNet::new(Arc::new(SimDial), trust)
+    HttpNet::new(Arc::new(PeerDial(weather)), trust)
 }
 
 /// The exchanges of one node with its peers, with the faults of the weather.
@@ -146,7 +163,15 @@ async fn through(
     let (Payload::Body(frame) | Payload::Header(frame)) = &mut request.payload;
     fate.damage_request.apply(frame);
     capture::emit(|| Traffic::Dispatched { id, frame: frame.clone(), corrupt: fate.damage_request.alters() });
-    let mut reply = inner.exchange(request).await?;
+    let outcome = inner.exchange(request).await;
+    if matches!(outcome, Err(NetFault { status: None, reason: None, .. })) && weather.sky().hosts[to].is_silent {
+        std::future::pending::<()>().await;
+    }
+    let mut reply = outcome?;
+    let slow_ms = transfer_ms(&weather.sky().hosts, (to, from), reply.len());
+    if slow_ms > 0 {
+        tokio::time::sleep(Duration::from_millis(slow_ms)).await;
+    }
     unclogged(weather, (to, from)).await;
     if fate.reply_lost {
         return vanish(id, fate.silent).await;

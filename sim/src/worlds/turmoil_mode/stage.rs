@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use symbolon_core::admin::AcceptDatabase;
+use symbolon_core::admin::{AcceptDatabase, Resume};
 use symbolon_core::ask::Actor;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::envelope::Cms;
@@ -128,7 +128,7 @@ impl Nodes for TurmoilWorld {
         (incarnation.runs, incarnation.is_stopping) = (true, false);
         (incarnation.gave_up, incarnation.stopper) = (None, None);
         drop(incarnation);
-        place.clock().right(None);
+        place.clock().boot(self.run.conditions.hosts[node].boot_error_ms.take());
         socket::close_in_order(|| self.sim.bounce(place.name()));
     }
 
@@ -396,7 +396,21 @@ impl Stage for TurmoilWorld {
 
     fn advance_calendar(&mut self, span_ms: u64) {
         CALENDAR_START_MS.set(CALENDAR_START_MS.get() + span_ms);
-        self.places.iter().for_each(|place| place.clock().skipped_ms += span_ms);
+        self.places.iter().for_each(|place| place.clock().skip(span_ms));
+    }
+
+    fn restore_members(&mut self, node: usize, backup: &str) {
+        self.places[node].disk().stored.restore_members(backup);
+    }
+
+    fn resume_node(&mut self, node: usize, peer: Option<String>) {
+        let Some(handle) = self.places[node].incarnation().handle.clone() else { return };
+        let number = self.run.name_call();
+        acts::asked(self, number);
+        self.send(node, number, |_| async move {
+            handle.ask(Actor::Operator, Resume { peer }, None).await?.0?;
+            Ok(Heard::Done)
+        });
     }
 
     fn member(&self, node: usize) -> Member {

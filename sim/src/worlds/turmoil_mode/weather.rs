@@ -13,6 +13,7 @@ use super::drawn::Drawn;
 use crate::plan::verb::flip;
 use crate::plan::{KeyedRng, Plan};
 use crate::worlds::links::Busy;
+use crate::worlds::stage::conditions::{HostFaults, transfer_ms};
 use crate::worlds::weather::message_rates;
 
 const LINK: u64 = 300;
@@ -35,6 +36,7 @@ pub(super) struct Sky {
     /// True once the faults of the weather have ended. Latency stays.
     pub is_clear: bool,
     pub clogged: LinkFaults,
+    pub hosts: Vec<HostFaults>,
     /// The links whose receiver refused the latest exchange with 401 or 403.
     pub refusing: BTreeSet<(usize, usize)>,
     /// The number of exchanges that have begun on each link, which selects the random draw for the next one.
@@ -99,7 +101,7 @@ impl NetworkFaults {
             reply_lost: drawn(1, self.plan.lost_replies),
             silent: drawn(2, self.plan.silent),
             twice_ms: delivery.duplicate_after_ms,
-            slow_ms: delivery.delay_ms + narrow_ms,
+            slow_ms: delivery.delay_ms + narrow_ms + transfer_ms(&sky.hosts, (from, to), bytes),
             damage_request: damage(10),
             damage_reply: damage(20),
         }
@@ -129,6 +131,10 @@ impl NetworkFaults {
         let sky = self.sky();
         let at = sky.heard.len().checked_sub(1 + usize::try_from(back).ok()?)?;
         sky.heard.get(at).cloned()
+    }
+
+    pub(super) fn has_silent_address(&self, host: &str) -> bool {
+        self.nodes.iter().zip(&self.sky().hosts).any(|(name, faults)| name == host && faults.has_silent_address)
     }
 
     pub(super) fn is_clogged(&self, link: (usize, usize)) -> bool {

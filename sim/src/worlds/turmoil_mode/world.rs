@@ -179,6 +179,7 @@ impl TurmoilWorld {
         }
         self.poll_errands();
         self.skip_downtime();
+        self.weather.sky().hosts.clone_from(&self.run.conditions.hosts);
         let outcome = self.sim.step();
         self.at_ms += STEP_MS;
         // Tokio catches the panic of a task, and only passes it on to a caller that awaits the task.

@@ -2,13 +2,12 @@
 
 use super::super::world::TurmoilWorld;
 use super::period::Period;
-use crate::plan::{FaultProfile, Plan, Start, What};
+use crate::plan::{Plan, Start, What};
+use crate::worlds::stage::serving::NOTICE_MS;
 use crate::worlds::{Nodes, Stage};
 
 /// A node without reachable peers trusts a clock that has been stable for a minute. This leaves a margin for sampling.
 const SETTLING_MS: u64 = 59_000;
-/// Seven days, less an hour: a node measures its absence from its last write.
-const LONG_ABSENCE_MS: u64 = (7 * 24 - 1) * 3_600_000;
 
 /// The faults that can affect any node. The effects of those that are flags spread by gossip, so they may appear at any
 /// later time.
@@ -57,7 +56,7 @@ impl ClusterFaults {
             self.hostile |= step.verb.is_hostile();
             self.link_secret |= step.verb.is_of_the_link();
             match step.verb.key() {
-                "expel" | "lose-file" => self.membership = true,
+                "expel" | "leave" | "lose-file" => self.membership = true,
                 "withdraw-key" => self.key_withdrawn = true,
                 "end-everything" => self.wrapping_keys_replaced = true,
                 "operation" => (self.key_withdrawn, self.wrapping_keys_replaced) = (true, true),
@@ -71,7 +70,7 @@ impl ClusterFaults {
 /// Brings the faults of the cluster and of each node up to date.
 pub(super) fn sample(world: &mut TurmoilWorld) {
     world.liveness.faults.read_steps(&world.run.plan, world.run.script.next);
-    let mut is_disturbed = !world.run.healed && is_faulty(&world.run.plan.weather);
+    let mut is_disturbed = world.run.conditions.is_lossy() || (!world.run.healed && world.run.plan.weather.twice > 0);
     for node in 0..world.places.len() {
         sample_process(world, node);
         sample_clock(world, node);
@@ -80,27 +79,16 @@ pub(super) fn sample(world: &mut TurmoilWorld) {
         let periods = [timeline.down, timeline.paused, timeline.slow_disk, timeline.disk_failed];
         is_disturbed |= periods.into_iter().any(Period::is_active);
         is_disturbed |= world.cut.touches(node) || world.weather.sky().clogged.touches(node);
+        is_disturbed |= world.run.conditions.hosts[node].has_silent_address;
         world.liveness.faults.clock |= timeline.had_wrong_clock;
         world.liveness.faults.data_loss |= timeline.data_loss.has_occurred();
     }
     world.liveness.faults.disturbed.set(is_disturbed, world.at_ms);
 }
 
-/// Whether this weather loses, delays, duplicates or damages messages.
-fn is_faulty(weather: &FaultProfile) -> bool {
-    *weather
-        != FaultProfile {
-            latency: weather.latency,
-            commit: weather.commit,
-            silent: weather.silent,
-            ..FaultProfile::default()
-        }
-}
-
 fn sample_process(world: &mut TurmoilWorld, node: usize) {
     let (at_ms, is_up, process) = (world.at_ms, world.stays(node), world.incarnation(node));
     let (place, timeline) = (&world.places[node], &mut world.liveness.nodes[node]);
-    timeline.was_long_down |= world.run.conditions.longest_stop_ms() > LONG_ABSENCE_MS;
     timeline.down.set(!is_up, at_ms);
     timeline.paused.set(world.pauses[node].is_paused(), at_ms);
     timeline.data_loss.set(place.incarnation().disk_is_another, at_ms);
@@ -139,7 +127,7 @@ fn sample_admission(world: &mut TurmoilWorld, node: usize) {
     let Some(id) = nodes[node].view.as_ref().map(|view| view.identity.node) else { return };
     let is_pinned = nodes.iter().filter_map(|other| other.view.as_ref()).any(|view| view.pinned.contains_key(&id));
     // A node counts as not joined a heartbeat after its start.
-    let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.heartbeat_ms() + super::readiness::NOTICE_MS);
+    let from_ms = world.at_ms.saturating_sub(world.run.plan.gossip.heartbeat_ms() + NOTICE_MS);
     let is_refused = !is_pinned
         && !world.liveness.faults.hostile
         && !nodes[node].boot.overlaps(from_ms)

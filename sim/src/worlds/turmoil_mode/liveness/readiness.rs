@@ -11,9 +11,8 @@ use super::{Exchange, json};
 use crate::plan::Start;
 use crate::worlds::Nodes;
 use crate::worlds::client::http::{HttpRequest, Reply};
+use crate::worlds::stage::serving::NOTICE_MS;
 
-/// The time that a node may take to notice a condition of which no message informs it.
-pub(super) const NOTICE_MS: u64 = 2_500;
 /// A replica boots again a second after a failed write. This is the latest time that is accepted.
 const REBOOT_MS: u64 = 2_000;
 /// A node is polled this long after its expected readiness changed, so that short states cost no request each.
@@ -114,7 +113,7 @@ fn has_cause(world: &TurmoilWorld, node: usize, reason: &str) -> Option<bool> {
         "store" => timeline.disk_failed.is_active() || timeline.superseded.has_occurred(),
         "clock_jumped" => timeline.had_wrong_clock,
         "clock_outvoted" | "clock_behind" => is_misled,
-        "long_absence" => (timeline.was_long_down && is_recovering) || is_misled,
+        "long_absence" => world.run.serving.may_be_absent(node) || faults.hostile,
         "not_a_member" => faults.membership || faults.hostile,
         "not_admitted" => faults.membership || faults.hostile || faults.link_secret || is_garbled || may_be_unknown,
         "link_secret" => faults.link_secret,

@@ -49,8 +49,6 @@ pub(super) struct Timeline {
     pub superseded: Period,
     /// Whether the wall clock has ever been stepped, frozen or far from true time.
     pub had_wrong_clock: bool,
-    /// The node has been down for so long that it must wait for its peers.
-    pub was_long_down: bool,
     /// The wall clock minus true time at the latest sample of this boot.
     pub clock_error_ms: Option<i64>,
     /// The wall clock has jumped far away from the clocks of all other nodes.
