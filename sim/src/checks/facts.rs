@@ -19,7 +19,9 @@ impl Check for Facts {
         let fine = match fact {
             Fact::Unsound => false,
             Fact::Diverged { .. } => planned(|verb| matches!(verb, Verb::Equivocate(_))),
-            Fact::StoreFailed { .. } => planned(|verb| matches!(verb, Verb::FailDisk(_) | Verb::FillDisk(_) | Verb::Clone(_))),
+            Fact::StoreFailed { .. } => {
+                planned(|verb| matches!(verb, Verb::FailDisk(_) | Verb::FillDisk(_) | Verb::Clone(_)))
+            }
             Fact::Superseded { stops, .. } => !stops || planned(|verb| matches!(verb, Verb::Clone(_))),
             Fact::Restored { .. } => planned(|verb| verb.loses_data() || verb.is_hostile()),
             Fact::Impersonated { .. } => planned(Verb::is_hostile),

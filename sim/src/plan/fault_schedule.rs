@@ -46,8 +46,10 @@ pub(super) fn draw_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>
         5..=7 if is_cluster => schedule.long_outage(period),
         8..=10 if is_cluster => schedule.removal(period),
         11..=12 => schedule.restore(period),
-        13 if is_cluster && !is_turmoil => schedule.slow_transfer(period),
-        14..=15 if is_cluster => schedule.absence(period),
+        13..=14 if is_cluster && !is_turmoil && schedule.plan.weather == Default::default() => {
+            schedule.slow_transfer(period)
+        }
+        15..=16 if is_cluster => schedule.absence(period),
         _ => {}
     }
     if rng.at(4).permille(350) {
@@ -164,8 +166,8 @@ impl Schedule {
         let wrong = 0..one_of(rng.at(0), &[1, self.nodes / 2 + 1, self.nodes]);
         let hours = [-35 * 24, -3 * 24, -20, -1, 1, 2, 9, 9, 23, 23, 3 * 24];
         let shift = hours.get(rng.at(1).below(12) as usize).map(|hours| Shift(hours * HOUR_MS as i64));
-        // Five minutes outlast the window in which peers remember frames.
-        let waits_ms: &[u64] = if self.is_turmoil { &[0] } else { &[0, 0, SETTLING_MS, SETTLING_MS, 300_000] };
+        // The longest wait outlasts the window in which peers remember frames.
+        let waits_ms: &[u64] = if self.is_turmoil { &[0] } else { &[0, SETTLING_MS, 200_000] };
         let wait_ms = one_of(rng.at(2), waits_ms) + self.plan.recovery_ms() + 2_000;
         let ending = rng.at(3).below(4);
         let lasts = (ending > 1).then_some(Span::of_ms(wait_ms + 3_000));
@@ -258,7 +260,7 @@ impl Schedule {
         self.plan.gossip.part_cells = None;
         self.add(1, Kill { yes: Yes, lasts: Some(Span::of_ms(2_000)) });
         self.add(1, self.slow_link(Some(Span::of_ms(12_000))));
-        let count = rng.between(150, 250) as usize;
+        let count = rng.between(350, 450) as usize;
         self.add(0, CreateClients { prefix: "bulk".into(), count, auth: Auth::default(), scope: String::new() });
         self.operate(5_000);
         self.at_ms += 7_000;

@@ -107,7 +107,7 @@ impl Serving {
         history.unanswered.iter_mut().for_each(BTreeSet::clear);
     }
 
-    pub(super) fn is_on_new_machine(&self, node: usize) -> bool {
+    pub fn is_on_new_machine(&self, node: usize) -> bool {
         self.nodes[node].unanswered.is_some()
     }
 

@@ -89,6 +89,7 @@ pub(super) fn sample(world: &mut TurmoilWorld) {
 fn sample_process(world: &mut TurmoilWorld, node: usize) {
     let (at_ms, is_up, process) = (world.at_ms, world.stays(node), world.incarnation(node));
     let (place, timeline) = (&world.places[node], &mut world.liveness.nodes[node]);
+    timeline.was_on_new_machine |= world.run.serving.is_on_new_machine(node);
     timeline.down.set(!is_up, at_ms);
     timeline.paused.set(world.pauses[node].is_paused(), at_ms);
     timeline.data_loss.set(place.incarnation().disk_is_another, at_ms);

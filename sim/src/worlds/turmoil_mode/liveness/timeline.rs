@@ -32,6 +32,7 @@ pub(super) struct Timeline {
     pub slow_disk: Period,
     /// The database was lost, replaced or found damaged.
     pub data_loss: Period,
+    pub was_on_new_machine: bool,
     /// The instants at which the replica booted.
     pub boot: Period,
     /// From a boot until the first write is durable.

@@ -73,7 +73,10 @@ pub(super) fn check_peer_refusals(world: &TurmoilWorld, node: usize) -> Result<(
 /// Whether the node may have been unable to take part in gossip at some instant since `from_ms`.
 fn rejects_frames(timeline: &Timeline, from_ms: u64) -> bool {
     let periods = [timeline.unwritten, timeline.disk_failed, timeline.down];
-    periods.iter().any(|period| period.overlaps(from_ms)) || timeline.superseded.has_occurred()
+    // After a restore on a new machine, a node exchanges only membership statements.
+    let is_verifying = timeline.was_on_new_machine
+        && timeline.not_serving.get("unconfirmed").is_some_and(|period| period.overlaps(from_ms));
+    periods.iter().any(|period| period.overlaps(from_ms)) || is_verifying || timeline.superseded.has_occurred()
 }
 
 /// Whether the node's disk had failed during the whole introspection request, and the state from before the failure
