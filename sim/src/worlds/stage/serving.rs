@@ -318,7 +318,9 @@ impl Sample<'_> {
             let is_unanimous = voters.iter().all(|peer| self.clocks_agree(voters[0], *peer) && self.is_ready(*peer));
             is_unanimous && self.is_majority(node, voters.len())
         };
-        let has_voted = stable_ms > self.plan.recovery_ms() && !self.conditions.is_lossy();
+        // With a smaller fanout, a node chooses peers at random, so no time limit applies to a vote.
+        let asks_all = self.plan.gossip.config().fanout >= view.pinned.len();
+        let has_voted = asks_all && stable_ms > self.plan.recovery_ms() && !self.conditions.is_lossy();
         let is_behind = !history.missed.is_empty()
             && !history.missed.iter().any(|changes| view.cells.vector().covers(changes))
             && serving.nodes.iter().enumerate().all(|(other, it)| !it.may_be_removed && self.plan.is_current(other));
