@@ -264,3 +264,76 @@ fn a_failure_uses_the_names_of_the_plan() {
     assert!(what.contains(" from n3") || what.contains(" from n7"), "{failure}");
     assert!(!what.contains("([") && what.split([' ', ':', ',', '.']).all(|word| word.len() < 20), "{failure}");
 }
+
+/// The sentences that report the failure of a plan.
+fn failure_report(plan: &str) -> String {
+    let history = told(&format!("story = 'The last expectation is false.'\nnodes = 2\n{plan}"));
+    let failure = words::entry(&history, history.failure().expect("the plan fails"));
+    story(&history).iter().fold(failure, |text, sentence| format!("{text}\n{}", sentence.text))
+}
+
+#[test]
+fn a_superseded_cutoff_counts_as_received() {
+    let report = failure_report(
+        r#"step = [
+            { at = "3s", on = "n1", do = { login = "alice", password = "alice123", as = "of user alice" } },
+            { at = "4s", do = { partition = [["n1"], ["n2"]], for = "1s" } },
+            { on = "n1", do = { end-sessions = "alice" } },
+            { on = "n1", do = { end-sessions = "alice" } },
+            { do = { wait = "10s" } },
+        ]
+        expect = [{ converged = true }, { on = "n2", session = { id = "of user alice", is = "alive" } }]"#,
+    );
+    assert!(report.contains("n1 replicates") && !report.contains("never receive"), "{report}");
+}
+
+#[test]
+fn a_change_is_attributed_to_the_peer_whose_message_was_merged() {
+    let mut attributed = 0;
+    for seed in 0..6 {
+        let history = core_mode::tell(&draw(seed)).history.expect("the history was requested");
+        for holding in history.items.iter().filter(|item| !item.is_record).flat_map(|item| &item.spread) {
+            let Some(sender) = holding.message.map(|message| history.messages[message].from) else { continue };
+            let entries = history.entries[holding.after..].iter().take_while(|entry| entry.at_ms == holding.at_ms);
+            let mut own = entries.filter(|entry| entry.node == Some(holding.node));
+            let is_merged = own.any(|entry| matches!(entry.kind, Kind::Merged { from, .. } if from == sender));
+            assert!(is_merged, "seed {seed}: {holding:?}");
+            attributed += 1;
+        }
+    }
+    assert!(attributed > 100, "{attributed}");
+}
+
+#[test]
+fn a_cell_id_is_not_replaced_in_ordinary_words() {
+    for name in ["gallery", "all"] {
+        let report = failure_report(&format!(
+            r#"step = [
+                {{ at = "3s", on = "n1", do = {{ end-everything = true }} }},
+                {{ on = "n1", do = {{ create-client = "{name}" }} }},
+            ]
+            expect = [{{ on = "n1", client = {{ id = "{name}", is = "gone" }} }}]"#
+        ));
+        assert!(report.contains(&format!("client {name} is gone")), "{report}");
+    }
+}
+
+#[test]
+fn a_divergence_names_the_differing_objects() {
+    let report = failure_report(
+        r#"step = [
+            { at = "3s", do = { partition = [["n1"], ["n2"]] } },
+            { on = "n1", do = { create-client = "shop" } },
+            { on = "n1", do = { end-sessions = "alice" } },
+        ]
+        expect = [{ converged = true }]"#,
+    );
+    assert!(report.contains("differ in the profile of client shop, the expiring entry for user alice"), "{report}");
+}
+
+#[test]
+fn only_the_full_timeline_shows_routine_key_exchange() {
+    let history = told(include_str!("../../scenarios/split-and-heal.toml"));
+    assert!(!timeline(&history, Detail::Usual).contains("is fetched"));
+    assert!(timeline(&history, Detail::All).contains("is fetched"));
+}
