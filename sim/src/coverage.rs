@@ -25,7 +25,7 @@ macro_rules! coverage {
 }
 
 coverage! {
-    /// A node asked its peers for a key or a client that it did not know.
+    /// A node answered an introspection for a key or a client that it did not know, which requires asking its peers.
     PullOnMiss = "pull-on-miss",
     /// A node merged a full sync that changed something.
     FullSync = "full-sync",
@@ -85,6 +85,13 @@ coverage! {
     Alarm = "alarm-raised",
 }
 
+impl Situation {
+    /// The points that generated plans can reach. An alarm requires a hostile member, which only scenarios have.
+    pub fn of_seeds() -> impl Iterator<Item = Situation> {
+        Situation::ALL.iter().copied().filter(|point| *point != Situation::Alarm)
+    }
+}
+
 /// How often one run reached each situation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Coverage([u32; Situation::ALL.len()]);
@@ -99,6 +106,12 @@ impl Coverage {
     pub fn hit(&mut self, mark: Situation) {
         let times = &mut self.0[mark as usize];
         *times = times.saturating_add(1);
+    }
+
+    pub(crate) fn hit_if(&mut self, mark: Situation, is_reached: bool) {
+        if is_reached {
+            self.hit(mark);
+        }
     }
 
     pub fn times(&self, mark: Situation) -> u32 {

@@ -14,6 +14,7 @@ use crate::mutants::CATALOGUE;
 use crate::plan::patterns::Origin;
 use crate::plan::{
     Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http, draw_mixed,
+    draw_recoveries,
 };
 use crate::worlds::core_mode::{self, Planted};
 use crate::worlds::{Cannot, turmoil_mode};
@@ -109,7 +110,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn situations(&self) -> Vec<&'static str> {
-        Situation::ALL.iter().map(|situation| situation.name()).collect()
+        Situation::of_seeds().map(Situation::name).collect()
     }
 
     fn bound(&self) -> Bound {
@@ -126,6 +127,7 @@ impl symbolon_engine::World for Simulation {
             _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7 | 9) => draw_mixed(seed, self.world == World::Whole),
             World::Quick if seed % 10 == 5 => draw_everyday(seed),
             _ if seed % 20 == 13 => draw_codes(seed),
+            _ if seed % 100 == 48 => draw_recoveries(seed),
             World::Quick => draw(seed),
             World::Whole if seed % 10 == 5 => draw_everyday_http(seed),
             World::Whole => draw_busy(seed),

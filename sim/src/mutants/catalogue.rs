@@ -16,6 +16,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     settings::BUGS,
     configuration::BUGS,
     forward_auth::BUGS,
+    super::grants_and_recovery::BUGS,
     policies::BUGS,
     api_tokens::BUGS,
     app_passwords::BUGS,

@@ -17,6 +17,7 @@ mod app_passwords;
 mod catalogue;
 mod configuration;
 mod forward_auth;
+mod grants_and_recovery;
 mod imported_hashes;
 mod imported_identities;
 mod imports;

@@ -59,6 +59,7 @@ pub use mixed::draw_mixed;
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;
 pub use read::PlanError;
+pub(crate) use recovery::draw_recoveries;
 pub use settings::{Callers, Codes, Gossip, Link, Tokens};
 pub use step::Step;
 #[doc(hidden)]

@@ -14,8 +14,6 @@ use anyhow::Result;
 use symbolon_core::ask::{
     self, Actor, AnyAnswer, AnyQuestion, Known, Outcome, Question, Receipt, Unavailable, typed,
 };
-use symbolon_core::login::OpenSession;
-use symbolon_core::oauth::{Introspect, IssueToken};
 use symbolon_core::replica::{CallId, Event};
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
@@ -23,7 +21,6 @@ use symbolon_engine::faults::isolate;
 
 use super::world::{CoreWorld, WorldEvent};
 use crate::checks::Observation;
-use crate::coverage::Situation;
 use crate::plan::MEET_MS;
 use crate::worlds::calls::Questions;
 use crate::worlds::stage::{answers, end};
@@ -174,9 +171,6 @@ impl CoreWorld<'_> {
             {
                 asking.asker.0.borrow_mut().answer = Some(Ok(answer));
                 continue;
-            }
-            if matches!(question.name(), IssueToken::NAME | Introspect::NAME | OpenSession::NAME) {
-                self.run.coverage.hit(Situation::PullOnMiss);
             }
             let call = CallId(asking.number);
             self.pending.insert(call, asking);

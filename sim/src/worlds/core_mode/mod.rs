@@ -3,7 +3,6 @@
 //! same run.
 
 mod asker;
-mod coverage;
 pub mod crypto;
 mod envelope;
 mod forged;

@@ -38,7 +38,6 @@ pub(super) struct CoreNode {
     pub broken: Continuity,
     /// The time of the node's next tick on the heap, if there is one.
     pub tick_at: Option<u64>,
-    pub dropped_at: Option<u64>,
     /// The true time of the node's last tick.
     pub ticked_at: u64,
     /// The number of further ticks in the millisecond `ticked_at`. Too many of them reveal an endless loop.
@@ -75,7 +74,6 @@ impl CoreNode {
             lacks_cluster_key: false,
             broken: Continuity::Kept,
             tick_at: None,
-            dropped_at: None,
             ticked_at: 0,
             ticks: 0,
             asked: 0,

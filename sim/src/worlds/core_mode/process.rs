@@ -115,7 +115,6 @@ impl CoreWorld<'_> {
         self.down.remove(&node);
         self.told(|recorder| recorder.up(node, &view, continuity == Continuity::Kept));
         self.told_clock(node, false);
-        self.mark_boot(node, continuity, &view);
         self.see(node, &Observation::Booted { view: &view, disk: continuity });
         self.effects.extend(effects.into_iter().map(|effect| (node, incarnation, effect)));
         self.carry_out();

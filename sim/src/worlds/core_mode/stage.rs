@@ -136,7 +136,6 @@ impl Nodes for CoreWorld<'_> {
     fn step_clock(&mut self, node: usize, by_ms: i64) -> u64 {
         let step = self.nodes[node].clock.step(by_ms);
         self.told_clock(node, true);
-        self.mark_clock(node);
         step
     }
 
@@ -147,7 +146,6 @@ impl Nodes for CoreWorld<'_> {
     fn right_clock(&mut self, node: usize, step: Option<u64>) {
         if self.nodes[node].clock.right(step) {
             self.told_clock(node, true);
-            self.mark_clock(node);
         }
     }
 

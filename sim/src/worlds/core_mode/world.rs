@@ -155,6 +155,7 @@ impl CoreWorld<'_> {
     }
 
     pub(super) fn see(&mut self, node: usize, observation: &Observation<'_>) {
+        self.run.cover(self.at_ms, node, observation, &self.cut);
         let moment = Moment { at_ms: self.at_ms, node, plan: &self.run.plan };
         self.run.checks.see(moment, observation);
         if let Some(observer) = &mut self.observer
@@ -271,7 +272,6 @@ impl CoreWorld<'_> {
             Effect::Note(fact) => {
                 self.trace.fact(self.at_ms, node, &fact);
                 self.told(|recorder| recorder.fact(node, &fact));
-                self.mark_fact(node, &fact);
                 self.see(node, &Observation::Noted(&fact));
                 if let Fact::Superseded { stops: true, .. } = fact {
                     let incarnation = self.nodes[node].incarnation;
@@ -286,7 +286,6 @@ impl CoreWorld<'_> {
         let before = self.nodes[node].view.replace(view.clone());
         let before = before.unwrap_or_else(|| view.clone());
         self.told(|recorder| recorder.published(node, &view));
-        self.mark_purge(node, &before, &view);
         let waiting = self.run.open.values_mut().filter(|open| open.node == node);
         waiting.for_each(|open| open.later.push(view.clone()));
         self.see(node, &Observation::Published { before: &before, after: &view, wall });

@@ -165,6 +165,7 @@ fn judged(stage: &mut dyn Stage, open: &PendingCall, name: &str, active: Option<
     stage.run_mut().judgements.push(Judgement { token: name.to_owned(), node, active });
     let (Some(active), Some((view, asked)), Some((at, may_know))) = (active, &open.asked, open.token) else { return };
     let (token, asked) = (stage.run().tokens[at].clone(), *asked);
+    stage.run_mut().cover_introspection(&token, view);
     if !may_know {
         return stage.see(node, &Observation::Overheard { token: &token, active });
     }

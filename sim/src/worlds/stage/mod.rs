@@ -4,6 +4,7 @@
 pub mod acts;
 pub mod answers;
 pub mod conditions;
+mod coverage;
 pub mod end;
 mod logouts;
 mod newcomers;
@@ -60,6 +61,7 @@ pub struct Run {
     pub coverage: Coverage,
     /// What the run exercised: routes, collections, credentials and so on.
     pub tally: Tally,
+    tracker: coverage::Tracker,
     /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
     pub healed: bool,
@@ -165,6 +167,7 @@ impl Run {
             said: Said::default(),
             coverage: Coverage::default(),
             tally: Tally::default(),
+            tracker: coverage::Tracker::default(),
             recorder: None,
             healed: false,
             trouble: None,

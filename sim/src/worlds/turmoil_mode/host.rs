@@ -21,6 +21,7 @@ use super::disk::MemoryStorage;
 use super::network::{SimListener, WeatheredNet, http};
 use super::place::Place;
 use super::record::Seen;
+use super::requests::CountingListener;
 use super::sessions::NodeSessions;
 use super::weather::NetworkFaults;
 use crate::checks::Continuity;
@@ -76,6 +77,7 @@ async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]
         issuer_place: IssuerPlace::default(),
         settings: None,
     };
+    let listener = CountingListener(listener, place.tally.clone());
     let node = Node::start_on(listener, setup, ports(place.clone(), weather, net)).await?;
     {
         let mut incarnation = place.incarnation();

@@ -22,6 +22,7 @@ mod network;
 mod outside;
 mod place;
 mod record;
+mod requests;
 mod run;
 mod sessions;
 mod signing;

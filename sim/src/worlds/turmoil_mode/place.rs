@@ -21,6 +21,7 @@ use super::keyring::Keyring;
 use super::outside::Outside;
 use super::record::Record;
 use super::sessions::{self, Register};
+use crate::coverage::Tally;
 use crate::plan::{KeyedRng, Plan};
 use crate::worlds::core_mode::{self, crypto::Source};
 use crate::worlds::outages::AppOutages;
@@ -37,6 +38,7 @@ pub(super) struct Place {
     pub register: Arc<Register>,
     pub keyring: Keyring,
     pub app_outages: AppOutages,
+    pub tally: Tally,
     pub outside: Arc<Outside>,
     /// Whether the plan has errands, for which the node has a mail server and a directory.
     pub has_errands: bool,
@@ -99,6 +101,7 @@ impl Place {
             record,
             register,
             keyring,
+            tally: Tally::default(),
             app_outages: AppOutages::default(),
             outside: Arc::default(),
             has_errands: plan.has_errands(),

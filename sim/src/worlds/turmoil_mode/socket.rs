@@ -16,6 +16,7 @@ use turmoil::ToSocketAddrs;
 use turmoil::net::{TcpListener, TcpStream};
 
 use super::capture::{self, StreamId, Traffic};
+use super::requests::RequestCounter;
 
 /// A stream, or `None` once a crash has closed it.
 type Slot = Mutex<Option<TcpStream>>;
@@ -48,6 +49,7 @@ pub(super) struct Socket {
     /// The direction in which this end writes.
     outgoing: StreamId,
     slot: Arc<Slot>,
+    pub requests: Option<RequestCounter>,
 }
 
 impl Socket {
@@ -71,7 +73,7 @@ impl Socket {
         let key = (outgoing.0.ip(), OPENED.replace(OPENED.get() + 1));
         let slot = Arc::new(Mutex::new(Some(stream)));
         OPEN.with_borrow_mut(|open| open.insert(key, Arc::downgrade(&slot)));
-        Ok(Socket { key, outgoing, slot })
+        Ok(Socket { key, outgoing, slot, requests: None })
     }
 
     fn poll<T>(&self, poll: impl FnOnce(Pin<&mut TcpStream>) -> Poll<io::Result<T>>) -> Poll<io::Result<T>> {
@@ -96,10 +98,15 @@ impl Drop for Socket {
 }
 
 impl AsyncRead for Socket {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let outcome = self.poll(|stream| stream.poll_read(context, buffer));
         if let count @ 1.. = buffer.filled().len() - before {
+            self.requests.iter_mut().for_each(|requests| requests.read(&buffer.filled()[before..]));
             capture::emit(|| Traffic::Read((self.outgoing.1, self.outgoing.0), count));
         }
         outcome
@@ -107,9 +114,10 @@ impl AsyncRead for Socket {
 }
 
 impl AsyncWrite for Socket {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let outcome = self.poll(|stream| stream.poll_write(context, bytes));
         if let Poll::Ready(Ok(count)) = outcome {
+            self.requests.iter_mut().for_each(|requests| requests.wrote(bytes));
             capture::emit(|| Traffic::Written(self.outgoing, bytes[..count].to_vec()));
         }
         outcome

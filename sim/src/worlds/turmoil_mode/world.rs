@@ -112,6 +112,7 @@ impl TurmoilWorld {
         let place = |index| Place::new(plan, index, record.clone(), register.clone(), planted, reseed);
         let mut places: Vec<Place> = (0..plan.nodes.len()).map(place).collect();
         places.iter_mut().for_each(|place| place.app_outages = run.app_outages.clone());
+        places.iter_mut().for_each(|place| place.tally = run.tally.clone());
         let crypto = places[0].crypto.clone();
         let configs = places.iter_mut().map(|place| (place.keys().node(), &mut place.config));
         simulated::found(plan, &crypto, configs, &mut run.names);
@@ -290,10 +291,7 @@ impl TurmoilWorld {
                     self.run.counts.delivered += EXCHANGE;
                     continue;
                 }
-                Seen::Noted(fact) => {
-                    self.run.coverage.note(fact);
-                    Observation::Noted(fact)
-                }
+                Seen::Noted(fact) => Observation::Noted(fact),
                 Seen::LetIn { from, asked_ms, way } => {
                     self.linked += u64::from(*way == Way::Link);
                     Observation::LetIn { from: *from, asked_ms: *asked_ms, way: *way }
@@ -302,6 +300,7 @@ impl TurmoilWorld {
                 Seen::Told { app, token } => Observation::Told { app, token },
             };
             self.run.counts.events += 1;
+            self.run.cover(at_ms, node, &observation, &self.cut);
             self.run.checks.see(Moment { at_ms, node, plan: &self.run.plan }, &observation);
         }
     }
