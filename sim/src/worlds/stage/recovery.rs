@@ -1,8 +1,9 @@
 //! The simulated operator, who acts after the faults have ended, and only in the cases that
 //! `docs/concepts/guarantees.md` lists under "Faults that require an operator".
 
-use super::{Stage, end, steps};
+use super::{Stage, conditions, end, steps};
 use crate::checks::{Observation, RecoveryStep};
+use crate::plan::Span;
 use crate::plan::verb::{AcceptClock, AcceptDatabase, ResumeNode, Verb, Yes};
 use crate::worlds::Nodes;
 
@@ -44,8 +45,20 @@ pub(super) fn reports(stage: &dyn Stage, node: usize, reason: &str) -> bool {
 /// Runs one command, if the cluster cannot recover without it.
 pub(super) fn intervene(stage: &mut dyn Stage) {
     let needed = end::members(stage).find_map(|node| Some((node, needed_command(stage, node)?)));
-    if let Some((node, verb)) = needed {
-        steps::step(stage, &[node], &verb);
+    match needed {
+        Some((node, verb @ Verb::AcceptClock(_))) => {
+            // `--accept-clock` is an option of `serve`, so it requires a restart.
+            conditions::around(stage, |stage| {
+                stage.kill(node);
+                stage.start(node);
+            });
+            let accept = move |nodes: &mut dyn Nodes| {
+                nodes.stage().into_iter().for_each(|stage| steps::step(stage, &[node], &verb))
+            };
+            stage.schedule(Span::of_ms(INTERVAL_MS / 4), Box::new(accept));
+        }
+        Some((node, verb)) => steps::step(stage, &[node], &verb),
+        None => {}
     }
 }
 
