@@ -1,11 +1,9 @@
 //! Tests of the planted bugs: a check notices each of them soon, a replay fails again in the same way, and plans
 //! shrink.
 
-// The simulated modes replace SQLite and sockets, so the node's own regression tests catch the mutants there.
+// The simulated modes replace sockets, so the node's own regression tests catch the mutants there.
 #[path = "../../core/tests/common/noticed.rs"]
 mod noticed;
-#[path = "../../node/tests/row_damage.rs"]
-mod row_damage;
 #[path = "../../node/tests/silent_address.rs"]
 mod silent_address;
 
@@ -170,12 +168,8 @@ fn accepted_lies_are_noticed_in_the_whole_world() {
 }
 
 #[test]
-fn mutants_in_real_storage_and_sockets_are_caught() {
-    use symbolon_core::mutants::Mutant::{RowDamageUnrecognized, SilentAddressBlocksHost};
+fn mutants_in_real_sockets_are_caught() {
+    use symbolon_core::mutants::Mutant::SilentAddressBlocksHost;
 
-    noticed::notices(
-        RowDamageUnrecognized,
-        row_damage::a_value_of_the_wrong_type_is_damage_at_startup_and_in_the_background,
-    );
     noticed::notices(SilentAddressBlocksHost, silent_address::silent_and_refusing_addresses_are_skipped);
 }

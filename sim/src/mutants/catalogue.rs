@@ -7,7 +7,7 @@ use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use super::{
     api_tokens, app_passwords, configuration, forward_auth, imported_hashes, imported_identities, imports,
-    invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings,
+    invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings, storage,
 };
 use crate::worlds::core_mode::Planted::{self, Core};
 
@@ -31,6 +31,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     imports::BUGS,
     super::readiness::BUGS,
     saml::BUGS,
+    storage::BUGS,
 ];
 
 /// All planted bugs.

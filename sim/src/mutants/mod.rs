@@ -33,6 +33,7 @@ mod policies;
 mod readiness;
 mod saml;
 mod settings;
+mod storage;
 
 use std::str::FromStr;
 

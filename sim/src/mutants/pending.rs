@@ -38,6 +38,5 @@ pub(crate) const PENDING: &[(Mutant, &str)] = &[
     (FirstFactorEndsLinks, "Enrolling a first factor revokes the links that the user created."),
     (SilentUpstreamCountsAsFresh, "A silent sign-in at a provider counts as fresh."),
     (TrustedBrowserRenewsAuthTime, "A trusted browser makes a provider's old sign-in fresh."),
-    (RowDamageUnrecognized, "A row of the wrong type stops the node instead of starting recovery."),
     (SilentAddressBlocksHost, "One unresponsive address blocks all addresses of a host."),
 ];

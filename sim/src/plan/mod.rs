@@ -98,6 +98,9 @@ pub struct Plan {
     /// much faster. Errands require them, because they sign with them and verify thousands of signatures.
     #[serde(default, skip_serializing_if = "is_default")]
     pub real_cryptography: bool,
+    /// Whether nodes in turmoil mode store their data with the production SQLite code.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub sqlite: bool,
     #[serde(skip)]
     pub origin: patterns::Origin,
     #[serde(with = "names::nodes")]
@@ -188,6 +191,7 @@ impl Plan {
             forgiving: false,
             patterns: false,
             real_cryptography: false,
+            sqlite: false,
             origin: patterns::Origin::default(),
             nodes: names::numbered(nodes),
             start: Start::default(),

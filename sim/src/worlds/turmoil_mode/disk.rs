@@ -1,6 +1,6 @@
 //! A disk in memory, behind the storage port of the node. Commits take time, and write several batches as one group.
 //! After a crash, only a prefix of the pending writes is on the disk. The world injects the faults. The disk uses tasks
-//! of its simulated host, and no threads.
+//! of its simulated host, and no threads. With `sqlite = true`, nodes read and write a [`SqliteDisk`] as well.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,8 +14,9 @@ use tokio::sync::{Notify, mpsc};
 use super::clock::true_ms;
 use super::place::Place;
 use super::record::Seen;
+use super::sqlite::SqliteDisk;
 use crate::history::WriteOutcome;
-use crate::plan::Range;
+use crate::plan::{KeyedRng, Range};
 use crate::worlds::core_mode::Planted;
 use crate::worlds::simulated::Stored;
 
@@ -41,16 +42,46 @@ pub(super) struct TurmoilDisk {
     /// True while the node is paused, so that nothing becomes durable.
     pub stands_still: bool,
     planted: Option<Planted>,
+    sqlite: Option<SqliteDisk>,
 }
 
 impl TurmoilDisk {
     /// An empty disk, perhaps with a planted bug.
-    pub(super) fn new(commit: Range, planted: Option<Planted>) -> TurmoilDisk {
-        TurmoilDisk { commit, planted, ..TurmoilDisk::default() }
+    pub(super) fn new(commit: Range, planted: Option<Planted>, sqlite: Option<SqliteDisk>) -> TurmoilDisk {
+        TurmoilDisk { commit, planted, sqlite, ..TurmoilDisk::default() }
     }
 
     pub(super) fn is_idle(&self) -> bool {
         self.writes.is_idle()
+    }
+
+    /// The time between two integrity checks, which do nothing without SQLite.
+    pub(super) fn scrub_interval(&self) -> Duration {
+        Duration::from_secs(if self.sqlite.is_some() { 5 } else { 3600 })
+    }
+
+    /// Damages one stored row, and returns it.
+    pub(super) fn tear(&mut self, chance: KeyedRng) -> Option<Row> {
+        match &mut self.sqlite {
+            Some(sqlite) => sqlite.tear(&self.stored.rows, chance),
+            None => self.stored.tear(chance),
+        }
+    }
+
+    /// Makes a group of batches durable in one transaction.
+    fn store(&mut self, place: &Place, at_ms: u64, group: impl IntoIterator<Item = (WriteId, Vec<Row>)>) {
+        let mut rows = Vec::new();
+        for (_, batch) in group {
+            let outcome = self.apply(&batch);
+            if self.sqlite.is_some() && matches!(outcome, WriteOutcome::Durable) {
+                rows.extend_from_slice(&batch);
+            }
+            place.record.add(at_ms, place.index, Seen::WriteEnded(outcome));
+            place.record.add(at_ms, place.index, Seen::Landed(batch));
+        }
+        if let Some(sqlite) = self.sqlite.as_mut().filter(|_| !rows.is_empty()) {
+            sqlite.commit(&rows);
+        }
     }
 
     fn apply(&mut self, batch: &[Row]) -> WriteOutcome {
@@ -72,25 +103,27 @@ pub(super) fn crash(place: &Place, at_ms: u64) {
     disk.opened += 1;
     // Batches are atomic. The `tear-disk` step damages a stored row.
     let crash = disk.writes.crash(place.chance.at_ms(at_ms).at(CRASH).at(incarnation), 0);
-    for (_, batch) in crash.kept {
-        place.record.add(at_ms, place.index, Seen::WriteEnded(disk.apply(&batch)));
-        place.record.add(at_ms, place.index, Seen::Landed(batch));
-    }
+    disk.store(place, at_ms, crash.kept);
+    disk.sqlite.iter_mut().for_each(SqliteDisk::crash);
 }
 
 pub(super) struct MemoryStorage(pub Arc<Place>);
 
 impl Storage for MemoryStorage {
     fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
-        let mut disk = self.0.disk();
+        let disk = &mut *self.0.disk();
         disk.opened += 1;
         disk.writes.reopen();
-        let recovered = disk.stored.recovered();
+        let recovered = match &mut disk.sqlite {
+            Some(sqlite) => sqlite.open(&disk.stored.rows, &Auditor::new(self.0.crypto.clone(), self.0.keys()))?,
+            None => disk.stored.recovered(),
+        };
         let store = MemoryStore { place: self.0.clone(), opened: disk.opened, reports };
         Ok((Box::new(store), recovered))
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {
+        self.0.disk().sqlite.iter_mut().for_each(SqliteDisk::set_aside);
         let kept = testkit::after_loss(&self.0.disk().stored.rows);
         self.0.disk().stored.rows = kept;
         let mut incarnation = self.0.incarnation();
@@ -98,8 +131,8 @@ impl Storage for MemoryStorage {
         Ok("nowhere".into())
     }
 
-    fn past(&self, _: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
-        Ok(Vec::new())
+    fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
+        self.0.disk().sqlite.as_ref().map_or(Ok(Vec::new()), |sqlite| sqlite.storage.past(past))
     }
 }
 
@@ -128,9 +161,16 @@ impl Store for MemoryStore {
         }
     }
 
-    fn note(&self, _: Row) {}
+    fn note(&self, row: Row) {
+        let mut disk = self.place.disk();
+        let is_writable = disk.opened == self.opened && !disk.writes.fails;
+        if is_writable && let Some(sqlite) = &mut disk.sqlite {
+            sqlite.note(row);
+        }
+    }
 
-    fn scrub(&self, _: Auditor) {
+    fn scrub(&self, auditor: Auditor) {
+        self.place.disk().sqlite.iter_mut().for_each(|sqlite| sqlite.scrub(&auditor));
         self.reports.send(Report::Scrubbed { sound: true }).ok();
     }
 
@@ -183,7 +223,9 @@ impl MemoryStore {
         }
         let group = match disk.writes.finish_commit(commit) {
             Some(CommitOutcome::Durable(group)) => group,
-            Some(CommitOutcome::Failed(_)) => {
+            Some(CommitOutcome::Failed(group)) => {
+                let rows: Vec<Row> = group.into_iter().flat_map(|(_, batch)| batch).collect();
+                disk.sqlite.iter_mut().for_each(|sqlite| sqlite.fail(&rows));
                 disk.failures += 1;
                 self.place.record.add(true_ms(), self.place.index, Seen::WritesFailed);
                 disk.opened += 1;
@@ -193,10 +235,7 @@ impl MemoryStore {
             None => return false,
         };
         let last = group.last().map(|(id, _)| *id);
-        for (_, batch) in group {
-            self.place.record.add(true_ms(), self.place.index, Seen::WriteEnded(disk.apply(&batch)));
-            self.place.record.add(true_ms(), self.place.index, Seen::Landed(batch));
-        }
+        disk.store(&self.place, true_ms(), group);
         if disk.planted != Some(Planted::SendBeforeDurable)
             && let Some(id) = last
         {

@@ -2,7 +2,6 @@
 //! nothing.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use symbolon_core::admin::{PeerInfo, PinPeer};
 use symbolon_core::ask::{Actor, Work, Worked};
@@ -31,8 +30,6 @@ use crate::worlds::simulated;
 const BOOT: u64 = 202;
 /// The most connections to a node at one time.
 const MAX_CONNECTIONS: usize = 256;
-/// The time between two checks of the whole disk, which never find anything in this world.
-const SCRUB_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Runs one incarnation of a node. An operator pins its peers each time, as a provisioning tool would.
 pub(super) async fn live(
@@ -71,7 +68,7 @@ async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]
         link,
         max_connections: MAX_CONNECTIONS,
         callers: Callers::default(),
-        scrub_interval: SCRUB_INTERVAL,
+        scrub_interval: place.disk().scrub_interval(),
         branding: Branding::default(),
         office: None,
         issuer_place: IssuerPlace::default(),

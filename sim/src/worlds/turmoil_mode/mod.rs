@@ -1,6 +1,6 @@
 //! Turmoil mode: the production node (driver, router, gossip client, envelopes) on hosts of a simulated network. The
 //! disk, the clock, entropy, password checks and the sessions between members are simulated. Only the live world has
-//! TLS, threads and files.
+//! TLS and concurrent threads.
 
 mod answers;
 mod caller;
@@ -27,6 +27,7 @@ mod run;
 mod sessions;
 mod signing;
 mod socket;
+mod sqlite;
 mod stage;
 mod weather;
 mod world;

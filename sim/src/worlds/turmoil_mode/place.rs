@@ -21,6 +21,7 @@ use super::keyring::Keyring;
 use super::outside::Outside;
 use super::record::Record;
 use super::sessions::{self, Register};
+use super::sqlite::SqliteDisk;
 use crate::coverage::Tally;
 use crate::plan::{KeyedRng, Plan};
 use crate::worlds::core_mode::{self, crypto::Source};
@@ -91,6 +92,7 @@ impl Place {
         if keyring.has_port() {
             config.link_address = sessions::address(&config.name);
         }
+        let sqlite = plan.sqlite.then(|| SqliteDisk::new(index, record.clone()));
         Place {
             index,
             config: Arc::new(config),
@@ -105,7 +107,7 @@ impl Place {
             app_outages: AppOutages::default(),
             outside: Arc::default(),
             has_errands: plan.has_errands(),
-            disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, planted)),
+            disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, planted, sqlite)),
             clock: Mutex::new(Clock::new(plan, index)),
             incarnation: Mutex::default(),
         }

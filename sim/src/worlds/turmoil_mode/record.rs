@@ -25,6 +25,8 @@ pub(super) enum Seen {
     WriteEnded(WriteOutcome),
     WritesFailed,
     Torn(Row),
+    // SQLite contradicts the simulated disk. The entry has no time of its own.
+    StorageViolation(String),
     Published { before: Arc<View>, after: Arc<View>, wall: Wall },
     Sent(Vec<u8>),
     Returned(Vec<u8>),
@@ -76,7 +78,7 @@ impl Record {
             Seen::Refused => inner.tell(at_ms, node, b"refused"),
             Seen::Told { app, .. } => inner.tell(at_ms, node, app.as_bytes()),
             Seen::Booted { .. } | Seen::Wrote(_) | Seen::Landed(_) | Seen::Published { .. } => {}
-            Seen::Secrets(_) | Seen::LetIn { .. } => {}
+            Seen::Secrets(_) | Seen::StorageViolation(_) | Seen::LetIn { .. } => {}
             Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) | Seen::Traffic(_) => {}
         }
         inner.unseen.push(Entry { at_ms, node, what });

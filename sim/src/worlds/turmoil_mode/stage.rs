@@ -196,7 +196,7 @@ impl Nodes for TurmoilWorld {
     fn tear_disk(&mut self, node: usize) {
         self.kill(node);
         let chance = self.places[node].chance.at_ms(self.at_ms).at(self.incarnation(node));
-        let torn = self.places[node].disk().stored.tear(chance.at(disk::TEAR));
+        let torn = self.places[node].disk().tear(chance.at(disk::TEAR));
         torn.into_iter().for_each(|row| self.record.add(self.at_ms, node, Seen::Torn(row)));
     }
 

@@ -8,6 +8,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use symbolon_core::admin::PeerInfo;
 use symbolon_core::envelope::Cms;
 use symbolon_core::testkit::{self, pins};
+use symbolon_engine::Failure;
 use symbolon_engine::faults::{LinkFaults, Pause};
 use symbolon_engine::{RunMode, panics};
 use symbolon_server::runtime::node::NodeError;
@@ -257,6 +258,10 @@ impl TurmoilWorld {
 
     fn see_news(&mut self) {
         for Entry { at_ms, node, what } in self.record.take() {
+            if let Seen::StorageViolation(what) = what {
+                self.run.checks.fail(Failure { check: "storage", at_ms: self.at_ms, node: Some(node), what });
+                continue;
+            }
             if let Some(recorder) = self.run.recorder.as_deref_mut() {
                 told(recorder, at_ms, node, &what);
                 self.messages.observe(recorder, at_ms, node, &what);
@@ -269,6 +274,7 @@ impl TurmoilWorld {
                 Seen::Booted { view, disk } => Observation::Booted { view, disk: *disk },
                 Seen::Ended => Observation::Ended,
                 Seen::WriteEnded(_) | Seen::WritesFailed | Seen::Torn(_) | Seen::Traffic(_) => continue,
+                Seen::StorageViolation(_) => continue,
                 Seen::Wrote(rows) => {
                     let place = &self.places[node];
                     Observation::Wrote(Batch::new(rows, &place.keys(), &place.crypto))
