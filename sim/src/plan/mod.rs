@@ -291,6 +291,12 @@ impl Plan {
         2_500 + (2 * (gossip.heartbeat + gossip.interval) + 3 * gossip.round_timeout).as_millis() as u64
     }
 
+    /// The time that a transfer of this many cells takes beyond one round, in milliseconds.
+    pub fn transfer_ms(&self, cells: usize) -> u64 {
+        let round_ms = 2 * (self.weather.latency.max.ms() + self.weather.commit.max.ms());
+        (cells / self.gossip.config().part_cells.max(1)) as u64 * round_ms
+    }
+
     /// How long the healed nodes may take to agree, in milliseconds. Lost rounds have to time out, the next ones wait
     /// for at most a heartbeat, and a few more rounds pass until every change has reached every node.
     pub fn settle_ms(&self) -> u64 {

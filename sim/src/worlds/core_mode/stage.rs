@@ -281,6 +281,10 @@ impl Stage for CoreWorld<'_> {
         self.nodes[node].disk.stored.restore_members(backup);
     }
 
+    fn upgrade(&mut self, node: usize) {
+        Arc::make_mut(&mut self.nodes[node].config).without = Default::default();
+    }
+
     fn resume_node(&mut self, node: usize, peer: Option<String>) {
         let number = self.run.name_call();
         acts::asked(self, number);

@@ -113,7 +113,9 @@ fn calm(stage: &mut dyn Stage) -> Option<u64> {
 /// meanwhile, `Some(None)` if the nodes did not agree, and otherwise the time that they took.
 fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
     let healed_ms = stage.at_ms();
-    let (mut end_ms, mut operator_ms) = (healed_ms + stage.plan().settle_ms(), healed_ms + recovery::INTERVAL_MS);
+    let cells = standing(stage).iter().map(|(_, view, _)| view.cells.len()).max().unwrap_or(0);
+    let settle_ms = stage.plan().settle_ms() + stage.plan().transfer_ms(cells);
+    let (mut end_ms, mut operator_ms) = (healed_ms + settle_ms, healed_ms + recovery::INTERVAL_MS);
     while stage.at_ms() < end_ms {
         if !stage.pass_until(stage.at_ms() + stage.look_ms()) {
             return None;
@@ -126,7 +128,7 @@ fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
         let may_settle = stage.run().conditions.has_clock_fault_since(0)
             && stage.at_ms() <= healed_ms + serving::CLOCK_SETTLING_MS;
         if may_settle && members(stage).any(|node| recovery::reports(stage, node, "clock_")) {
-            end_ms = stage.at_ms() + stage.plan().settle_ms();
+            end_ms = stage.at_ms() + settle_ms;
         }
         if agree(stage) {
             let after_ms = stage.at_ms() - healed_ms;

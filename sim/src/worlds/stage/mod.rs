@@ -99,6 +99,8 @@ pub trait Stage: Nodes {
     fn retry_disk(&mut self, _node: usize) {}
     /// Replaces a stopped node's data and its list of members by those of a backup.
     fn restore_members(&mut self, _node: usize, _backup: &str) {}
+    /// Installs the current build on a stopped node.
+    fn upgrade(&mut self, _node: usize) {}
     /// Runs `symbolon node resume`, perhaps with the ID of a peer.
     fn resume_node(&mut self, _node: usize, _peer: Option<String>) {}
 

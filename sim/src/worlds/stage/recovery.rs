@@ -1,5 +1,5 @@
 //! The simulated operator, who acts after the faults have ended, and only in the cases that
-//! `docs/concepts/guarantees.md` lists under "Faults that require an operator".
+//! `docs/concepts/guarantees.md` lists under "Faults that require an operator", or for the `outdated_node` alarm.
 
 use super::{Stage, conditions, end, steps};
 use crate::checks::{Observation, RecoveryStep};
@@ -44,6 +44,18 @@ pub(super) fn reports(stage: &dyn Stage, node: usize, reason: &str) -> bool {
 
 /// Runs one command, if the cluster cannot recover without it.
 pub(super) fn intervene(stage: &mut dyn Stage) {
+    let is_outdated = |node: &usize| {
+        stage.run().serving.excludes_older
+            && stage.view(*node).is_some_and(|view| !view.config.without.capabilities.is_empty())
+    };
+    let outdated = end::members(stage).find(is_outdated);
+    if let Some(node) = outdated {
+        return conditions::around(stage, |stage| {
+            stage.kill(node);
+            stage.upgrade(node);
+            stage.start(node);
+        });
+    }
     let needed = end::members(stage).find_map(|node| Some((node, needed_command(stage, node)?)));
     match needed {
         Some((node, verb @ Verb::AcceptClock(_))) => {

@@ -24,6 +24,8 @@ const SHORT_STOP_MS: u64 = 8 * MINUTE_MS;
 pub(super) const CLOCK_SETTLING_MS: u64 = MINUTE_MS;
 /// The time that a node may take to notice a condition of which no message informs it.
 pub const NOTICE_MS: u64 = 2_500;
+/// Plans enable no feature before this time.
+const STARTUP_MS: u64 = 300;
 
 enum Verdict {
     MustServe { within_ms: u64 },
@@ -37,6 +39,10 @@ pub struct Serving {
     nodes: Vec<History>,
     /// Members may reject each other because of an attack or the link secret, so the links do not show who can sync.
     has_rejections: bool,
+    /// A node has lacked the keys of an older member, so it may have enabled a feature that excludes that member.
+    may_overlook_older: bool,
+    /// Such a feature is in use.
+    pub excludes_older: bool,
 }
 
 #[derive(Clone, Default)]
@@ -74,7 +80,7 @@ struct History {
 impl Serving {
     pub(super) fn new(plan: &Plan) -> Serving {
         let has_rejections = plan.start == Start::Strangers || !plan.uninvited.is_empty();
-        Serving { nodes: vec![History::default(); plan.nodes.len()], has_rejections }
+        Serving { nodes: vec![History::default(); plan.nodes.len()], has_rejections, ..Serving::default() }
     }
 
     /// Records the lasting effects of a step that begins.
@@ -132,6 +138,7 @@ pub(super) fn check(stage: &mut dyn Stage) {
     let views = nodes.clone().map(|node| stage.shown(node)).collect();
     let walls_ms = nodes.clone().map(|node| stage.now(node).wall.0).collect();
     let sample = Sample { at_ms, plan, conditions, views, walls_ms };
+    sample.record_exclusion(&mut serving);
     let mut running = nodes.filter(|node| conditions.faults(*node).process.is_some());
     running.clone().for_each(|node| sample.record_faults(&mut serving.nodes[node], node));
     let failure = running.find_map(|node| {
@@ -189,6 +196,19 @@ impl Sample<'_> {
 
     fn clocks_agree(&self, a: usize, b: usize) -> bool {
         self.walls_ms[a].abs_diff(self.walls_ms[b]) < self.drift_ms() / 2
+    }
+
+    fn record_exclusion(&self, serving: &mut Serving) {
+        let views = || self.views.iter().flatten();
+        for older in (0..self.views.len()).filter(|node| !self.plan.is_current(*node) && self.at_ms >= STARTUP_MS) {
+            let has_key = |view: &Arc<View>| {
+                let mut owners = view.token_keys.values().filter_map(|key| view.nodes.get(&key.owner));
+                owners.any(|record| *record.name == *self.plan.nodes[older])
+            };
+            serving.may_overlook_older |= !views().all(has_key);
+        }
+        serving.excludes_older |=
+            serving.may_overlook_older && views().any(|view| view.outdated_peers().next().is_some());
     }
 
     fn record_faults(&self, history: &mut History, node: usize) {
@@ -292,7 +312,7 @@ impl Sample<'_> {
 
     fn verdict(&self, serving: &Serving, node: usize, view: &View) -> Verdict {
         let history = &serving.nodes[node];
-        if serving.has_rejections || history.faults.is_paused {
+        if serving.has_rejections || serving.excludes_older || history.faults.is_paused {
             return Verdict::Either;
         }
         if let Some(cause) = self.missing_changes(serving, node, view) {
@@ -306,7 +326,9 @@ impl Sample<'_> {
         let timeout_ms = self.plan.gossip.config().round_timeout.as_millis() as u64;
         let within_ms =
             if history.is_restarting_alone { 2 * timeout_ms + NOTICE_MS } else { self.plan.recovery_ms() };
-        Verdict::MustServe { within_ms }
+        let sizes =
+            self.contacts(node).filter_map(|peer| Some(self.views[peer].as_ref()?.cells.len().max(view.cells.len())));
+        Verdict::MustServe { within_ms: within_ms + self.plan.transfer_ms(sizes.max().unwrap_or(0)) }
     }
 
     /// Why the node certainly knows that it is missing changes, if it does.

@@ -403,6 +403,12 @@ impl Stage for TurmoilWorld {
         self.places[node].disk().stored.restore_members(backup);
     }
 
+    fn upgrade(&mut self, node: usize) {
+        let mut incarnation = self.places[node].incarnation();
+        let config = incarnation.joined_config.get_or_insert_with(|| self.places[node].config.clone());
+        Arc::make_mut(config).without = Default::default();
+    }
+
     fn resume_node(&mut self, node: usize, peer: Option<String>) {
         let Some(handle) = self.places[node].incarnation().handle.clone() else { return };
         let number = self.run.name_call();
