@@ -59,7 +59,7 @@ impl ClusterFaults {
                 "expel" | "leave" | "lose-file" => self.membership = true,
                 "withdraw-key" => self.key_withdrawn = true,
                 "end-everything" => self.wrapping_keys_replaced = true,
-                "operation" => (self.key_withdrawn, self.wrapping_keys_replaced) = (true, true),
+                "operation" | "perform" => (self.key_withdrawn, self.wrapping_keys_replaced) = (true, true),
                 "accept-clock" => self.clock_accepted = true,
                 _ => {}
             }
