@@ -19,6 +19,7 @@ pub mod plan;
 pub mod report;
 pub mod scripts;
 pub mod simulation;
+pub mod workload;
 pub mod worlds;
 
 #[doc(hidden)]

@@ -240,6 +240,11 @@ impl Plan {
         self.steps().any(|step| matches!(step.verb, Verb::Errand(_)))
     }
 
+    /// Whether the plan has operations of the mixed workload.
+    pub fn has_workload(&self) -> bool {
+        self.steps().any(|step| matches!(step.verb, Verb::Perform(_)))
+    }
+
     pub fn place(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }

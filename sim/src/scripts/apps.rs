@@ -129,7 +129,7 @@ impl fmt::Display for App {
 }
 
 /// The plain collection with this name.
-pub(super) fn collection(name: &str) -> &'static Kind {
+pub(crate) fn collection(name: &str) -> &'static Kind {
     Kind::plain().find(|(kind, _)| kind.name == name).expect("errands name collections that exist").0
 }
 

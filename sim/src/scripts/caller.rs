@@ -28,9 +28,9 @@ pub(super) struct Caller {
 /// A snapshot of a node's state and clock, which tells what the node would answer. Any changes that a request would
 /// make are discarded.
 #[derive(Clone)]
-pub(super) struct Probe {
-    view: Arc<View>,
-    now: Now,
+pub(crate) struct Probe {
+    pub view: Arc<View>,
+    pub now: Now,
     pub crypto: Crypto,
 }
 
@@ -119,6 +119,11 @@ impl Probe {
     /// A random string that is unique within the run.
     pub fn unique(&self) -> String {
         format!("{:016x}", u64::from_le_bytes(*self.crypto.bytes()))
+    }
+
+    /// Calls a function of the core that takes a context.
+    pub fn read<T>(&self, read: impl FnOnce(&ask::Context<'_>) -> T) -> T {
+        read(&ask::Context { state: &self.view, known: &Known::default(), now: self.now, crypto: &self.crypto })
     }
 
     pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {

@@ -13,15 +13,15 @@ use crate::worlds::core_mode::crypto::{point, sign_as};
 
 /// An ES256 key in the fast, simulated cryptography of core mode.
 #[derive(Clone, Copy)]
-pub(super) struct Key(pub usize);
+pub(crate) struct Key(pub usize);
 
 /// The key of honest apps and issuers.
-pub(super) const OWN: Key = Key(usize::MAX);
+pub(crate) const OWN: Key = Key(usize::MAX);
 pub(super) const THIEF: Key = Key(usize::MAX - 1);
 
 /// A JWT before it is signed.
 #[derive(Clone)]
-pub(super) struct Jwt {
+pub(crate) struct Jwt {
     pub header: Value,
     pub claims: Value,
     pub key: Key,
@@ -105,7 +105,7 @@ impl Jwt {
 }
 
 /// The claims of a JWT, unverified. They are null if the text is no JWT.
-pub(super) fn claims_of(token: &str) -> Value {
+pub(crate) fn claims_of(token: &str) -> Value {
     let bytes = token.split('.').nth(1).and_then(|part| URL_SAFE_NO_PAD.decode(part).ok());
     bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
 }
@@ -116,7 +116,7 @@ pub(super) fn altered(value: &str) -> String {
     format!("{before}{}{}", if after.starts_with('A') { 'B' } else { 'A' }, &after[1..])
 }
 
-pub(super) fn base64url(bytes: impl AsRef<[u8]>) -> String {
+pub(crate) fn base64url(bytes: impl AsRef<[u8]>) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 

@@ -14,7 +14,7 @@ const ATTESTED: u8 = 0x40;
 
 /// The inputs from which a browser and an authenticator build their response to one WebAuthn challenge.
 #[derive(Clone)]
-struct Ceremony {
+pub(crate) struct Ceremony {
     credential: Vec<u8>,
     key: Key,
     challenge: Value,
@@ -29,19 +29,27 @@ struct Ceremony {
 impl Ceremony {
     /// Begins a sign-in in the browser with this cookie.
     fn begin(probe: &Probe, key: Key, browser: &str) -> Result<Ceremony> {
-        Ok(Ceremony {
+        Ok(Ceremony::new(key, &probe.ask(AskForPasskey { browser: browser.to_owned().into() })?, browser))
+    }
+
+    pub fn new(key: Key, options: &Value, browser: &str) -> Ceremony {
+        Ceremony {
             credential: key.point().to_vec(),
             key,
-            challenge: probe.ask(AskForPasskey { browser: browser.to_owned().into() })?["challenge"].take(),
+            challenge: options["challenge"].clone(),
             kind: "webauthn.get",
             origin: ISSUER,
             site: ISSUER.trim_start_matches("https://"),
             flags: PRESENT | VERIFIED,
             browser: browser.to_owned(),
-        })
+        }
     }
 
-    fn answer(&self) -> Answer {
+    pub fn registration(self) -> Ceremony {
+        Ceremony { kind: "webauthn.create", flags: self.flags | ATTESTED, ..self }
+    }
+
+    pub fn answer(&self) -> Answer {
         let client = json!({ "type": self.kind, "challenge": self.challenge, "origin": self.origin }).to_string();
         let data = [&Sha256::digest(self.site)[..], &[self.flags], &[0; 4]].concat();
         let signature = self.key.sign(&[&data[..], &Sha256::digest(&client)].concat());
@@ -63,7 +71,7 @@ impl Ceremony {
         [&b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58"[..], &[data.len() as u8], &data].concat()
     }
 
-    fn log_in(&self) -> LogInWithPasskey {
+    pub fn log_in(&self) -> LogInWithPasskey {
         LogInWithPasskey { browser: self.browser.clone().into(), answer: self.answer() }
     }
 }
@@ -100,7 +108,7 @@ impl Caller {
         let (who, key) = (self.who, Key(self.ledger.errands));
         let challenge = self.ask(NewPasskey { session: browser.session.clone() }).await?["challenge"].take();
         let begun = Ceremony::begin(&self.probe(), key, "own")?;
-        let made = Ceremony { challenge, kind: "webauthn.create", flags: begun.flags | ATTESTED, ..begun };
+        let made = Ceremony { challenge, ..begun }.registration();
         let add = |made: &Ceremony| AddPasskey {
             session: browser.session.clone(),
             name: String::new(),

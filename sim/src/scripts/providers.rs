@@ -22,7 +22,7 @@ use crate::worlds::{ADMINS, simulated};
 pub(super) const PROVIDER: &str = "partner";
 pub(super) const DIRECTORY: &str = "directory";
 const CLIENT_ID: &str = "symbolon";
-pub(super) const DIRECTORY_PASSWORD: &str = "directory user password";
+pub(crate) const DIRECTORY_PASSWORD: &str = "directory user password";
 /// The only group of the upstream provider that is mapped to a local group. Its members become helpers.
 pub(super) const SUPPORT: &str = "support";
 /// Only members of this group at the upstream provider may sign in.
@@ -38,7 +38,7 @@ struct Return {
     userinfo: Value,
 }
 
-pub(super) fn settings(name: &str) -> Upstream {
+pub(crate) fn settings(name: &str) -> Upstream {
     Upstream {
         name: name.into(),
         title: String::new(),

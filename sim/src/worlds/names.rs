@@ -36,6 +36,7 @@ pub struct Names {
     used_links: BTreeMap<String, usize>,
     /// The ledger of credentials that errands keep. One errand at a time holds it.
     pub ledger: Arc<Mutex<Ledger>>,
+    pub workload: crate::workload::Workload,
     /// The wrapping keys that steps have set, by their names in the plan.
     pub keys: BTreeMap<String, [u8; 32]>,
     /// The signing key that the present step withdraws: the one with which the named node signs now.

@@ -21,7 +21,7 @@ use symbolon_engine::faults::{self, Backups};
 
 use super::names::Names;
 use crate::plan::{ClockError, KeyedRng, Plan, Verb};
-use crate::scripts;
+use crate::{scripts, workload};
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
@@ -42,6 +42,8 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
     };
     if plan.has_errands() {
         scripts::configure(&mut config);
+    } else if plan.has_workload() {
+        workload::configure(&mut config);
     }
     if plan.steps().any(|step| revokes_file_user(&step.verb)) {
         let (name, password_hash) = (FILE_USER.into(), crate::plan::verb::sent_password(FILE_PASSWORD));
@@ -127,6 +129,9 @@ pub fn work(work: Work) -> Worked {
         Work::AskDirectory(inquiry) => Worked::Attested(scripts::directory(&inquiry)),
         Work::Fetch { address, .. } => {
             Worked::Fetched { text: scripts::client_document(&address), address, is_fresh: true }
+        }
+        Work::Call(call) => {
+            Worked::Called { text: workload::provider_response(&call), address: call.address, is_new: true }
         }
         // Imported hashes are real, because the node refuses any other.
         Work::VerifyPassword { password, hash } if hash.starts_with(SALTED_SHA256) => {

@@ -20,6 +20,7 @@ mod link;
 mod network;
 mod outage;
 mod password_link;
+mod perform;
 mod plain;
 mod process;
 mod recovery;
@@ -49,6 +50,7 @@ pub use link::*;
 pub use network::*;
 pub use outage::*;
 pub use password_link::*;
+pub use perform::*;
 pub use plain::*;
 pub use process::*;
 pub use recovery::*;
@@ -259,6 +261,7 @@ verbs! {
     "rotate-key" RotateKey Request,
     "withdraw-key" WithdrawKey Request,
     "operation" Errand Request,
+    "perform" Perform Request,
     "traffic" Traffic Care,
     "wait" Wait Care,
     "partition" Partition Fault,

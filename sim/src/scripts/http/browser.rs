@@ -70,7 +70,8 @@ impl<'a> SetCookie<'a> {
         Ok(SetCookie { name, value, max_age_s, attributes })
     }
 
-    pub fn check(&self, probe: &Probe) -> Result<()> {
+    /// The lifetime of a session cookie is checked only with a probe.
+    pub fn check(&self, probe: Option<&Probe>) -> Result<()> {
         let SetCookie { name, value, max_age_s, attributes } = self;
         let known = COOKIES.iter().find(|(known, ..)| known == name);
         let (_, same_site, lifetime_s) = known.with_context(|| format!("the cookie {name} is not documented"))?;
@@ -85,6 +86,7 @@ impl<'a> SetCookie<'a> {
             _ if value.is_empty() => 0,
             Some(lifetime_s) => *lifetime_s,
             None => {
+                let Some(probe) = probe else { return Ok(()) };
                 let session = probe.ask(OpenLinkSession(OpenSession { cookie: (*value).to_owned().into() }));
                 session.context("a new session cookie is invalid")?.expires.seconds().saturating_sub(probe.now_s())
             }

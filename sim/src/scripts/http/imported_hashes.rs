@@ -14,7 +14,7 @@ fn log_in(name: &str, password: &str) -> LogIn {
 }
 
 /// The hash that an LDAP server would export.
-pub(super) fn salted_sha256(password: &str, salt: &str) -> String {
+pub(crate) fn salted_sha256(password: &str, salt: &str) -> String {
     let digest = Sha256::digest(format!("{password}{salt}"));
     format!("{{SSHA256}}{}", STANDARD.encode([digest.as_slice(), salt.as_bytes()].concat()))
 }

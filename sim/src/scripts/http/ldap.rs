@@ -36,11 +36,11 @@ enum Ending {
     Denial,
 }
 
-fn user_dn(app: &str, user: &str) -> String {
+pub(crate) fn user_dn(app: &str, user: &str) -> String {
     format!("uid={user},ou=people,dc={app},dc=symbolon")
 }
 
-fn bind(dn: String, password: &str) -> LdapMsg {
+pub(crate) fn bind(dn: String, password: &str) -> LdapMsg {
     let request = LdapBindRequest { version: 3, dn, cred: LdapBindCred::Simple(password.to_owned()) };
     LdapMsg { msgid: 1, op: LdapOp::BindRequest(request), ctrl: Vec::new() }
 }
@@ -48,7 +48,7 @@ fn bind(dn: String, password: &str) -> LdapMsg {
 /// The result code, the DNs of the entries, and the paging cookie.
 type Response = (LdapResultCode, Vec<String>, Vec<u8>);
 
-async fn send_once(on: &LdapConnection, request: LdapMsg) -> Result<Response> {
+pub(crate) async fn send_once(on: &LdapConnection, request: LdapMsg) -> Result<Response> {
     let (mut code, mut dns, mut next) = (LdapResultCode::Other, Vec::new(), Vec::new());
     for response in on.send(request).await? {
         match response.op {

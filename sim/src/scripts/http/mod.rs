@@ -16,22 +16,22 @@ mod enrolment;
 mod flows;
 mod forward_auth;
 mod guessing;
-mod imported_hashes;
+pub(crate) mod imported_hashes;
 mod imported_identities;
 mod imported_secrets;
 mod imports;
 mod invitations;
 mod kerberos;
 mod keycloak;
-mod ldap;
+pub(crate) mod ldap;
 mod mail;
 mod names;
 mod oauth;
-mod page;
-mod responses;
+pub(crate) mod page;
+pub(crate) mod responses;
 mod roles;
 mod routes;
-mod saml;
+pub(crate) mod saml;
 mod settings;
 mod sign_in;
 mod tabs;
@@ -191,7 +191,7 @@ impl HttpNode {
 
     async fn exchange(&self, request: &HttpRequest) -> Result<Page> {
         let page = Page::new(request, self.gateway.send(self.index, request.clone()).await?);
-        responses::check(request, &page, &self.probe()).with_context(|| page.summary())?;
+        responses::check(request, &page, Some(&self.probe())).with_context(|| page.summary())?;
         Ok(page)
     }
 
@@ -235,26 +235,26 @@ impl Caller {
     }
 }
 
-fn get(path: &str) -> HttpRequest {
+pub(crate) fn get(path: &str) -> HttpRequest {
     HttpRequest { path: path.into(), ..HttpRequest::default() }
 }
 
-fn post_form(path: &str, fields: &[(&str, &str)]) -> HttpRequest {
+pub(crate) fn post_form(path: &str, fields: &[(&str, &str)]) -> HttpRequest {
     post_encoded(path, serde_urlencoded::to_string(fields).expect("pairs of strings make a form"))
 }
 
-fn post_encoded(path: &str, form: String) -> HttpRequest {
+pub(crate) fn post_encoded(path: &str, form: String) -> HttpRequest {
     let body = Some(("application/x-www-form-urlencoded", form.into_bytes()));
     HttpRequest { method: Method::POST, body, ..get(path) }
 }
 
 /// A request with a JSON body, or without a body if it is null.
-fn with_json(method: Method, path: &str, body: &Value) -> HttpRequest {
+pub(crate) fn with_json(method: Method, path: &str, body: &Value) -> HttpRequest {
     let body = (!body.is_null()).then(|| ("application/json", body.to_string().into_bytes()));
     HttpRequest { method, body, ..get(path) }
 }
 
-pub(super) fn text_in(object: &Value, field: &str) -> Result<String> {
+pub(crate) fn text_in(object: &Value, field: &str) -> Result<String> {
     Ok(object[field].as_str().with_context(|| format!("the response has no {field}"))?.to_owned())
 }
 

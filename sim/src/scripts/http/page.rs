@@ -9,7 +9,7 @@ use crate::worlds::client::http::Reply;
 /// The most characters of a URL or a body that a failure message repeats.
 const EXCERPT_CHARS: usize = 100;
 
-pub(in crate::scripts) struct Page {
+pub(crate) struct Page {
     /// The method and the URL of the request.
     request: String,
     pub status: u16,
@@ -18,10 +18,10 @@ pub(in crate::scripts) struct Page {
 }
 
 /// The fields that a browser submits for a form.
-pub(super) struct Fields(Vec<(String, String)>);
+pub(crate) struct Fields(Vec<(String, String)>);
 
 impl Page {
-    pub(super) fn new(request: &HttpRequest, reply: Reply) -> Page {
+    pub(crate) fn new(request: &HttpRequest, reply: Reply) -> Page {
         let request = format!("{} {}", request.method, excerpt(&request.path));
         Page { request, status: reply.status.as_u16(), text: reply.text(), headers: reply.headers }
     }
@@ -34,6 +34,30 @@ impl Page {
             None => String::new(),
         };
         format!("{} returns {}{detail}", self.request, self.status)
+    }
+
+    /// The status and the error message, without any secret from the URL.
+    pub fn outline(&self) -> String {
+        let body: Value = serde_json::from_str(&self.text).unwrap_or_default();
+        let message =
+            body["error_description"].as_str().or(body["message"].as_str()).or(between(&self.text, "<title>", "<"));
+        format!("HTTP {} {}", self.status, excerpt(message.unwrap_or_default())).trim_end().to_owned()
+    }
+
+    /// The value to which the response sets a cookie, unless it deletes the cookie.
+    pub fn cookie(&self, name: &str) -> Option<String> {
+        let mut pairs = self
+            .headers
+            .get_all("set-cookie")
+            .iter()
+            .filter_map(|header| header.to_str().ok()?.split(';').next()?.split_once('='));
+        pairs.find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value.to_owned())
+    }
+
+    /// The targets of the links in the page's main content.
+    pub fn links(&self) -> impl Iterator<Item = String> {
+        let targets = between(&self.text, "<main", "</main>").unwrap_or_default().split(" href=\"").skip(1);
+        targets.filter_map(|rest| Some(unescape(rest.split('"').next()?).split('#').next()?.to_owned()))
     }
 
     /// The value of a header; empty if it is absent.
@@ -86,7 +110,7 @@ impl Page {
     }
 
     /// The fields of the form with this action, as the page fills them in.
-    pub(super) fn form(&self, action: &str) -> Result<Fields> {
+    pub(crate) fn form(&self, action: &str) -> Result<Fields> {
         let html = between(&self.text, &format!("method=\"post\" action=\"{action}\""), "</form>");
         let html = html.with_context(|| format!("{}, and the page has no form for {action}", self.summary()))?;
         Ok(Fields(html.split('<').filter_map(field).collect()))

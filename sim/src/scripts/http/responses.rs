@@ -34,7 +34,7 @@ const SECRETS: [&str; 9] = [
 const SECRETS_ON_PAGES: [&str; 5] =
     ["symbolon_api_", "issuer.example/ui/link/", "id=\"codes\"", "otpauth:", "Client secret</dt>"];
 
-pub(super) fn check(request: &HttpRequest, page: &Page, probe: &Probe) -> Result<()> {
+pub(crate) fn check(request: &HttpRequest, page: &Page, probe: Option<&Probe>) -> Result<()> {
     ensure!(page.status < 500 || page.status == 503, "the node returned a server error");
     ensure!(!page.header("date").is_empty(), "the Date header is missing");
     ensure!(!page.text.contains(settings::SECRET), "the response contains a secret of the settings");

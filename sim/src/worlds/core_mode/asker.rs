@@ -48,6 +48,7 @@ struct Handover {
     view: Option<Arc<View>>,
     now: Option<Now>,
     has_peer: bool,
+    node: usize,
 }
 
 /// A call that is under way.
@@ -77,6 +78,10 @@ impl Asker {
     /// Asks a question, and does not wait.
     pub fn pose_beside(&self, question: impl Question) {
         self.0.borrow_mut().beside.push(Box::new(question));
+    }
+
+    pub(crate) fn node(&self) -> usize {
+        self.0.borrow().node
     }
 
     pub fn has_peer(&self) -> bool {
@@ -123,7 +128,7 @@ impl Asker {
 
 impl CoreWorld<'_> {
     pub(super) fn begin(&mut self, node: usize, number: u64, questions: Questions) {
-        let asker = Asker(Rc::default());
+        let asker = Asker(Rc::new(RefCell::new(Handover { node, ..Handover::default() })));
         let call = questions(asker.clone());
         self.go_on(Asking { node, number, asker, cut: None, call });
     }

@@ -32,7 +32,11 @@ const CLUSTER: &str = "quick";
 /// The first thing in a plan that this world cannot do, if there is any. It has no sockets, so it ignores the plan's
 /// port for replica links, and refuses only steps that are about that port.
 pub fn cannot(plan: &Plan) -> Option<Cannot> {
-    let needs_http = |verb: &Verb| matches!(verb, Verb::Errand(errand) if errand.task.needs_http());
+    let needs_http = |verb: &Verb| match verb {
+        Verb::Errand(errand) => errand.task.needs_http(),
+        Verb::Perform(step) => step.operation().needs_http,
+        _ => false,
+    };
     super::undone(plan, "core", |verb| {
         !matches!(verb, Verb::Traffic(_)) && !needs_http(verb) && !verb.is_of_the_link()
     })

@@ -150,7 +150,7 @@ impl dyn Stage + '_ {
 impl Run {
     /// The state of a run that has not begun.
     pub fn new(plan: &Plan) -> Run {
-        Run {
+        let mut run = Run {
             plan: Arc::new(plan.clone()),
             chance: KeyedRng::of(plan.seed, 50),
             script: acts::Script::default(),
@@ -173,7 +173,11 @@ impl Run {
             recorder: None,
             healed: false,
             trouble: None,
+        };
+        if plan.has_workload() {
+            crate::workload::Workload::attach(&mut run);
         }
+        run
     }
 
     pub fn holds(&self) -> bool {

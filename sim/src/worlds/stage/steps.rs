@@ -47,6 +47,7 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
             stage.see(node, &Observation::Secrets(&[key]));
             stage.run_mut().names.keys.insert(set.key.clone(), key);
         }
+        Verb::Perform(_) => crate::workload::Workload::start(stage),
         Verb::Join(join) => stage.run_mut().names.applicant = newcomers::applicant(stage, &join.node),
         Verb::WithdrawKey(withdraw) => {
             let view = stage.plan().place(&withdraw.of).and_then(|of| stage.view(of));

@@ -21,8 +21,9 @@ use super::ldap::LdapConnection;
 use super::outside::Outside;
 use super::place::Place;
 use super::world::TurmoilWorld;
-use crate::plan::verb::Errand;
+use crate::plan::Verb;
 use crate::scripts::{self, Browsers};
+use crate::workload::Connection;
 use crate::worlds::client::api::Api;
 use crate::worlds::client::http::{HttpRequest, Reply};
 use crate::worlds::stage::{answers, end};
@@ -119,13 +120,18 @@ impl Gateway {
         Ok(self.on_desk(async move { handle.ask(Actor::Operator, question, None).await }).await??.0)
     }
 
-    /// The `Authorization` header of a request without a body from a command on the node's machine.
+    /// The `Authorization` header of a request from a command on the node's machine.
     pub fn sign_as_operator(&self, node: usize, request: &HttpRequest, age_ms: u64) -> String {
+        self.sign_with_nonce(node, request, age_ms, self.0.at_ms.get())
+    }
+
+    pub(crate) fn sign_with_nonce(&self, node: usize, request: &HttpRequest, age_ms: u64, nonce: u64) -> String {
         let (keys, mut wall) = (self.0.places[node].keys(), self.now(node).wall);
         wall.0 -= age_ms;
         let (method, target) = (request.method.as_str(), request.path.as_str());
-        let signed = operator::Request { node: keys.node().0, method, target, body: &[] };
-        let nonce = self.0.at_ms.get().to_le_bytes();
+        let body = request.body.as_ref().map_or(&[][..], |(_, body)| body);
+        let signed = operator::Request { node: keys.node().0, method, target, body };
+        let nonce = nonce.to_le_bytes();
         operator::sign(&signed, keys.signer(), wall, std::array::from_fn(|at| nonce[at % nonce.len()]))
     }
 
@@ -148,7 +154,12 @@ impl Gateway {
 }
 
 impl TurmoilWorld {
-    pub(super) fn begin_errand(&mut self, node: usize, number: u64, errand: Errand) {
+    /// Begins a call if it is a script or an operation of the workload. Returns false for other calls.
+    pub(super) fn begin_operation(&mut self, node: usize, number: u64) -> bool {
+        let Some(verb @ (Verb::Errand(_) | Verb::Perform(_))) = self.run.open.get(&number).map(|open| &open.verb)
+        else {
+            return false;
+        };
         let gateway = Gateway(Rc::new(Shared {
             places: self.places.clone(),
             apis: self.places.iter().map(|place| desk::api(place.name())).collect(),
@@ -157,10 +168,20 @@ impl TurmoilWorld {
             links: Cell::default(),
             awaits_agreement: Cell::new(false),
         }));
-        let transport = scripts::Transport::over_http(gateway.clone(), node, self.errands.browsers.clone(), &errand);
-        let call = Box::pin(scripts::run(transport, errand, self.run.names.ledger.clone()));
+        let call: Pin<Box<dyn Future<Output = Result<Heard>>>> = match verb.clone() {
+            Verb::Perform(step) => {
+                Box::pin(self.run.names.workload.clone().perform(Connection::Http(gateway.clone()), node, step))
+            }
+            Verb::Errand(errand) => {
+                let transport =
+                    scripts::Transport::over_http(gateway.clone(), node, self.errands.browsers.clone(), &errand);
+                Box::pin(scripts::run(transport, errand, self.run.names.ledger.clone()))
+            }
+            _ => return false,
+        };
         let (incarnation, applied) = (self.incarnation(node), Default::default());
         self.errands.running.push(RunningErrand { node, incarnation, number, gateway, applied, call });
+        true
     }
 
     /// Lets the errands in progress continue until they wait for a node again.

@@ -37,6 +37,7 @@ pub use gateway::{Gateway, PeerLinks};
 pub use join::join;
 pub use ldap::LdapConnection;
 pub use run::{Outcome, inspect, play, run, run_planted, run_with_check};
+pub(crate) use symbolon_server::cluster::join::read as read_invitation;
 pub(crate) use symbolon_server::http::route_list;
 pub(crate) use symbolon_server::mail::message::Message;
 

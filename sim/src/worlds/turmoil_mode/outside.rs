@@ -13,6 +13,7 @@ use symbolon_server::runtime::ports::{
     AcceptError, Acceptor, Connector, Directory, Mail, Pending, PendingBatch, Relay, Survey, Unsent, VerifiedTicket,
 };
 
+use crate::plan::Plan;
 use crate::scripts::{DirectoryState, ticket_owner};
 
 /// Short, so that an operation can wait for several rechecks.
@@ -27,9 +28,43 @@ pub struct Outside {
     directory: Mutex<DirectoryState>,
     surveys: AtomicU64,
     has_keytab: AtomicBool,
+    has_mail_outage: AtomicBool,
+    /// The messages whose latest attempt was deferred, each with the number of that attempt.
+    deferred: Mutex<Vec<(u64, Arc<Message>)>>,
+    mail_attempts: AtomicU64,
+    /// Whether rechecks run only on request, and the directory's faults affect only them.
+    has_manual_rechecks: bool,
+}
+
+/// Restores the directory when it is dropped.
+pub(crate) struct DirectoryFault<'a>(&'a Outside);
+
+impl Drop for DirectoryFault<'_> {
+    fn drop(&mut self) {
+        self.0.set_directory(DirectoryState::Normal);
+    }
 }
 
 impl Outside {
+    pub(super) fn new(plan: &Plan) -> Outside {
+        Outside { has_manual_rechecks: plan.has_workload(), ..Outside::default() }
+    }
+
+    /// `None` if the directory has another fault.
+    pub(crate) fn fail_rechecks(&self, state: DirectoryState) -> Option<DirectoryFault<'_>> {
+        (self.directory() == DirectoryState::Normal).then(|| self.set_directory(state)).map(|()| DirectoryFault(self))
+    }
+
+    /// Makes the mail server defer messages, or accept them again. Returns the previous setting.
+    pub(crate) fn set_mail_outage(&self, is_failing: bool) -> bool {
+        self.has_mail_outage.swap(is_failing, Ordering::Relaxed)
+    }
+
+    /// The deferred attempts that the node has not repeated.
+    pub(crate) fn deferred_mails(&self) -> Vec<u64> {
+        self.deferred.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|(attempt, _)| *attempt).collect()
+    }
+
     /// Removes and returns the mails that arrived since the last call.
     pub fn take_mails(&self) -> Vec<Arc<Message>> {
         std::mem::take(&mut self.mails.lock().unwrap_or_else(PoisonError::into_inner))
@@ -43,6 +78,8 @@ impl Outside {
     /// The connector for a node that starts.
     pub(super) fn connector(self: Arc<Self>) -> Arc<dyn Connector> {
         self.mail_accounts.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.deferred.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.set_mail_outage(false);
         self
     }
 
@@ -79,6 +116,12 @@ impl Mail for Outside {
     }
 
     fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>> {
+        let mut deferred = self.deferred.lock().unwrap_or_else(PoisonError::into_inner);
+        deferred.retain(|(_, earlier)| !Arc::ptr_eq(earlier, &message));
+        if self.has_mail_outage.load(Ordering::Relaxed) {
+            deferred.push((self.mail_attempts.fetch_add(1, Ordering::Relaxed), message));
+            return Box::pin(ready(Err(Unsent { is_final: false, problem: "451 try again later".into() })));
+        }
         self.mails.lock().unwrap_or_else(PoisonError::into_inner).push(message);
         Box::pin(ready(Ok("250 OK".into())))
     }
@@ -107,7 +150,9 @@ impl Acceptor for Outside {
 
 impl Directory for Outside {
     fn attest(&self, inquiry: Inquiry) -> Pending<Option<Attested>> {
-        Box::pin(ready(Some(self.directory().attest(&inquiry))))
+        let is_unaffected = self.has_manual_rechecks && !matches!(inquiry, Inquiry::Person { .. });
+        let state = if is_unaffected { DirectoryState::Normal } else { self.directory() };
+        Box::pin(ready(Some(state.attest(&inquiry))))
     }
 
     fn hosts(&self) -> Pending<Result<BTreeSet<String>, String>> {
@@ -115,7 +160,7 @@ impl Directory for Outside {
     }
 
     fn recheck_interval(&self) -> Option<Duration> {
-        Some(RECHECK_INTERVAL)
+        (!self.has_manual_rechecks).then_some(RECHECK_INTERVAL)
     }
 
     fn survey(&self) -> Option<Box<dyn Survey>> {

@@ -18,7 +18,7 @@ use super::{disk, liveness, sessions, socket};
 use crate::checks::{Moment, Observation};
 use crate::history::Recorder;
 use crate::plan::verb::{Admission, LostSecret, TrustFile};
-use crate::plan::{KeyedRng, Plan, Span, Verb};
+use crate::plan::{KeyedRng, Plan, Span};
 use crate::worlds::Heard;
 use crate::worlds::calls::{Questions, Requests};
 use crate::worlds::lies::{Member, Sealed};
@@ -495,8 +495,8 @@ impl Stage for TurmoilWorld {
     }
 
     fn ask(&mut self, node: usize, number: u64, (_, requests): (Questions, Requests), repeats: bool) {
-        if let Some(Verb::Errand(errand)) = self.run.open.get(&number).map(|open| open.verb.clone()) {
-            return self.begin_errand(node, number, errand);
+        if self.begin_operation(node, number) {
+            return;
         }
         let verb = self.run.open.get(&number).map(|open| &open.verb);
         let concern = verb.and_then(|verb| liveness::with_concern(&self.run.plan, verb, node, self.at_ms));
