@@ -13,6 +13,7 @@ use crate::worlds::core_mode::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
     GENERAL,
+    super::workload::BUGS,
     settings::BUGS,
     configuration::BUGS,
     forward_auth::BUGS,

@@ -34,6 +34,7 @@ mod readiness;
 mod saml;
 mod settings;
 mod storage;
+mod workload;
 
 use std::str::FromStr;
 

@@ -31,7 +31,7 @@ pub(super) fn returned(answer: &Authorization, name: &str) -> Option<String> {
 }
 
 impl Probe {
-    pub fn visit(&self, query: &str, browser: &SignedIn) -> Authorization {
+    pub(super) fn visit(&self, query: &str, browser: &SignedIn) -> Authorization {
         self.ask(Authorize::new(query, Some(browser.cookie.clone())))
     }
 

@@ -147,12 +147,12 @@ impl Request {
 }
 
 impl Probe {
-    pub fn grants(&self, request: &Request) -> bool {
+    pub(super) fn grants(&self, request: &Request) -> bool {
         self.ask(IssueToken(request.sent(self))).is_ok()
     }
 
     /// Demands that none of these token requests is granted.
-    pub fn grants_none<F: AsRef<str>>(&self, what: &str, all: impl IntoIterator<Item = (F, Request)>) -> Result<()> {
+    pub(super) fn grants_none<F: AsRef<str>>(&self, what: &str, all: impl IntoIterator<Item = (F, Request)>) -> Result<()> {
         for (flaw, request) in all {
             ensure!(!self.grants(&request), "tokens were issued for {what} {}", flaw.as_ref());
         }
@@ -165,7 +165,7 @@ impl Probe {
         Some(json!(self.ask(Introspect::new(request.sent(self))).ok()?)).filter(|answer| answer["active"] == true)
     }
 
-    pub fn userinfo(&self, request: &Request) -> Option<Value> {
+    pub(super) fn userinfo(&self, request: &Request) -> Option<Value> {
         let token = request.form["token"].clone();
         let question = match &request.proof {
             Some(proof) => UserInfo::by_dpop(token, "POST", Some(KeyProof::new(proof.signed()))),

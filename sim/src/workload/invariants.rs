@@ -39,7 +39,8 @@ pub(super) struct Terms {
     pub is_sufficient: bool,
     /// Whether the response is the same for an invalid credential, although the request then has no effect.
     pub hides_refusal: bool,
-    pub needs_peers: bool,
+    pub has_effects_if_refused: bool,
+pub needs_peers: bool,
     /// Whether a refusal counts toward a lockout.
     pub is_guess: bool,
     /// Whether it issued a credential.
@@ -114,7 +115,7 @@ fn availability(case: &Case<'_>) -> Option<String> {
     let is_healthy = || {
         view.readiness.is_ready()
             && !faults.has_disk_fault(case.at.node)
-            && !faults.has_clock_fault_since(case.at.began_ms)
+            && case.model.has_right_clocks(case.at)
     };
     let problem = match case.outcome {
         Ok(()) if terms.credential.is_some() && !terms.hides_refusal && is_missing_changes(view) => {
@@ -210,12 +211,12 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     }
     Case { model, plan, event: Some(*event), terms, outcome, at, view: view.as_deref(), verdict }.check()?;
     model.version += 1;
-    let event = &mut model.events[*event];
-    event.has_right_clock = !model.conditions.has_clock_fault_since(at.began_ms);
+    model.events[*event].has_right_clock = model.has_right_clocks(at);
+let event = &mut model.events[*event];
     if outcome.is_ok() && terms.hides_refusal {
         event.status = match verdict {
             Verdict::MustAccept => Status::Applied,
-            Verdict::MustReject(Reason::RevokedBy(_)) => Status::NoEffect,
+            Verdict::MustReject(Reason::RevokedBy(_)) if !terms.has_effects_if_refused => Status::NoEffect,
             Verdict::MustReject(_) | Verdict::Either => Status::Uncertain,
         };
     }
@@ -243,13 +244,15 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
     let former = std::mem::replace(&mut model.nodes[node].probes.verdicts, verdicts.clone());
     drop(model);
     let client = Client::probe(workload.clone(), node, view.clone(), stage.now(node));
-    for (credential, verdict) in credentials.into_iter().zip(verdicts) {
+    // A starting node decides on data that it has not published yet.
+let is_sufficient = view.readiness.reasons.iter().all(|(reason, _)| *reason != "starting");
+for (credential, verdict) in credentials.into_iter().zip(verdicts) {
         if former.get(credential.number) == Some(&verdict) || verdict == Verdict::Either && !is_missing_changes(&view)
         {
             continue;
         }
         let outcome = client.present_now(&credential);
-        let terms = Terms { credential: Some(credential), is_sufficient: true, ..Terms::default() };
+        let terms = Terms { credential: Some(credential), is_sufficient, ..Terms::default() };
         let (model, view) = (&*workload.model(), Some(&*view));
         Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()?;
     }

@@ -20,6 +20,8 @@ const DAY_MS: u64 = 86_400_000;
 const CUTOFF_MS: u64 = 30 * DAY_MS;
 /// Within this time of its expiry, a credential gets either verdict. It exceeds the allowed clock drift.
 const MARGIN_MS: u64 = 12_000;
+/// An idle node notices a corrected clock within this time.
+const NOTICE_MS: u64 = 2_500;
 
 /// Which credentials of a scope a request revokes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,8 +79,7 @@ pub(super) struct Node {
 
 /// A node's situation throughout a request.
 #[derive(Clone)]
-pub(super) struct Standpoint {
-    pub node: usize,
+pub(super) struct Standpoint { pub node: usize, doubts_clock: bool,
     pub began_ms: u64,
     pub wall_ms: Range<u64>,
     pub received: Vec<Received>,
@@ -157,7 +158,8 @@ impl Model {
 
     pub fn standpoint(&self, node: usize, now: Now) -> Standpoint {
         let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
-        Standpoint { node, began_ms: now.tick.0, wall_ms: now.wall.0..now.wall.0, received, has_keys }
+        let doubts_clock = self.view(node).readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_"));
+Standpoint { node, doubts_clock, began_ms: now.tick.0, wall_ms: now.wall.0..now.wall.0, received, has_keys }
     }
 
     /// Records that a request was sent. Until it ends, any node may have its effects.
@@ -253,12 +255,17 @@ impl Model {
         self.nodes[node].has_keys[event] = has_keys;
     }
 
-    pub fn verdict(&self, credential: &Credential, at: &Standpoint) -> Verdict {
+    /// Whether all clocks are right, and the node has had the time to repair the effects of a wrong one.
+pub fn has_right_clocks(&self, at: &Standpoint) -> bool {
+ !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(NOTICE_MS))
+}
+
+pub fn verdict(&self, credential: &Credential, at: &Standpoint) -> Verdict {
         if self.nodes[at.node].is_older {
             return Verdict::Either;
         }
         let issuance = &self.events[credential.event];
-        let has_right_clock = issuance.has_right_clock && !self.conditions.has_clock_fault_since(at.began_ms);
+        let has_right_clock = issuance.has_right_clock && self.has_right_clocks(at);
         let mut is_certain = has_right_clock
             && get(&at.received, credential.event) == Received::Yes
             && at.has_keys.get(credential.event) == Some(&true)
@@ -311,7 +318,7 @@ impl Model {
 
     /// Whether at most `span_s` has passed since an event.
     fn is_within(&self, event: &Event, span_s: &Range<u64>, at: &Standpoint) -> Option<bool> {
-        if !event.has_right_clock || self.conditions.has_clock_fault_since(at.began_ms) {
+        if !event.has_right_clock || !self.has_right_clocks(at) {
             None
         } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + MARGIN_MS {
             Some(false)

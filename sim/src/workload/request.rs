@@ -15,7 +15,7 @@ pub(super) struct Request<'a> {
     writes: Vec<(String, Option<bool>)>,
     /// The revocations are certain only if this is true, because the request may otherwise change nothing.
     is_change: Condition,
-    has_effects_if_refused: bool,
+    
 }
 
 /// A request in progress. The world drops it if the node stops.
@@ -31,7 +31,7 @@ impl Client {
     /// Begins a request without a credential.
     pub fn request(&self) -> Request<'_> {
         let (terms, revocations, writes) = Default::default();
-        Request { client: self, terms, revocations, writes, is_change: true.into(), has_effects_if_refused: false }
+        Request { client: self, terms, revocations, writes, is_change: true.into() }
     }
 
     /// Begins a request that must fail if the credential is invalid.
@@ -127,8 +127,7 @@ impl<'a> Request<'a> {
         self
     }
 
-    pub fn even_if_refused(self) -> Self {
-        Request { has_effects_if_refused: true, ..self }
+    pub fn even_if_refused(mut self) -> Self { self.terms.has_effects_if_refused = true; self
     }
 
     /// Sets a fact. `None` makes its value unknown.
@@ -181,7 +180,7 @@ impl Drop for InFlight<'_> {
                 model.events[event].abandoned_ms = Some(now.tick.0);
                 Status::Uncertain
             }
-            Err(Stop::Refused(_)) if !request.has_effects_if_refused => Status::NoEffect,
+            Err(Stop::Refused(_)) if !terms.has_effects_if_refused => Status::NoEffect,
             _ if !model.end(event, now.tick.0) && outcome.is_err() => Status::NoEffect,
             Ok(()) if !terms.hides_refusal => Status::Applied,
             _ => Status::Uncertain,

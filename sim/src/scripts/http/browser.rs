@@ -47,7 +47,7 @@ pub(super) struct Browser {
 /// A parsed `Set-Cookie` header.
 pub(super) struct SetCookie<'a> {
     name: &'a str,
-    value: &'a str,
+    pub value: &'a str,
     /// `None` if the cookie ends with the browser.
     max_age_s: Option<u64>,
     attributes: Vec<&'a str>,

@@ -131,11 +131,9 @@ fn authenticated(app: &str, secret: &str, path: &str, form: &str) -> Outcome<(Ht
 
 async fn tokens(cx: &Client, app: &str, form: &str) -> Outcome<Value> {
     let (request, presentation) = authenticated(app, SECRET, "/token", form)?;
-    Ok(if cx.is_http() {
-        cx.send(request).await?.json()?
-    } else {
-        json!(cx.decide(IssueToken(presentation)).await?.sign())
-    })
+let reply = if cx.is_http() { cx.send(request).await?.json()? } else { json!(cx.decide(IssueToken(presentation)).await?.sign()) };
+let is_for_server = || reply["access_token"].as_str().is_some_and(|it| claims_of(it)["aud"].to_string().contains(MCP_URL));
+refuse_unless(app != AGENT || is_for_server(), "the token is not for the MCP server").map(|()| reply)
 }
 
 async fn introspect(cx: &Client, secret: &str, token: &str) -> Outcome {
@@ -252,7 +250,7 @@ async fn revoke(cx: &Client) -> Outcome {
     let send = async {
         if cx.is_http() { cx.send(request).await.map(drop) } else { cx.decide(Revoke::new(presentation)).await }
     };
-    cx.with(&token).hides_refusal().revokes([scope]).send(send).await
+    cx.with(&token).hides_refusal().even_if_refused().revokes([scope]).send(send).await
 }
 
 async fn approve_device(cx: &Client) -> Outcome {
@@ -302,5 +300,7 @@ async fn sign_out(cx: &Client) -> Outcome {
     let token = cx.any(|it| it.of.name == REFRESH_TOKEN.name && it.app == cx.app)?;
     let (Grant { session, scope, .. }, form) = (token.details(), format!("refresh_token={}", token.secret));
     let send = cx.decide(LogOutByRefreshToken(authenticated(cx.app, SECRET, "", &form)?.1));
-    cx.with(&token).hides_refusal().revokes([session.scope()]).may_revoke([scope.clone()]).send(send).await.map(drop)
+    // A revoked token may end its own grant, but not the session.
+let send = cx.request().may_revoke([scope.clone()]).send(send);
+cx.with(&token).hides_refusal().revokes([session.scope()]).send(send).await.map(drop)
 }

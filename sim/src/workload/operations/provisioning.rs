@@ -40,7 +40,7 @@ async fn import(cx: &Client) -> Outcome {
     Ok(())
 }
 
-/// The files add an existing user to staff. That changes none of their credentials and none of their other groups.
+/// The files add an existing user to staff. Only with `overwrite` do they enable the user and remove other groups.
 async fn apply(cx: &Client) -> Outcome {
     let (admin, user, overwrite) = (cx.admin().await?, cx.user, cx.once_in(2));
     let fields = json!({ "groups": [STAFF] });
@@ -73,5 +73,12 @@ async fn apply(cx: &Client) -> Outcome {
         is_edit(plan.steps.first().map_or("", |(_, step)| step.action.name()))?;
         cx.decide(ApplySteps { run, steps: vec![(object, plan.steps[0].1.digest.clone())] }).await
     };
-    admin.request().sets(is_member(user, STAFF), overwrite.then_some(true)).send(send).await
+    let mut request = admin.request().sets(is_member(user, STAFF), overwrite.then_some(true));
+if overwrite {
+ request = request.sets(is_disabled(user), false);
+ for group in [ADMINS, HELPERS] {
+  request = request.sets(is_member(user, group), false).may_revoke([membership(user, group)]);
+ }
+}
+request.send(send).await
 }

@@ -142,7 +142,7 @@ impl Client {
         is_mfa: bool,
     ) -> Arc<Credential> {
         let session = SESSION.of(user, cookie).of_sign_in().needs(meets_policy(user, is_mfa)).with(is_mfa);
-        self.implies(session.condition.clone(), "a session is opened");
+        self.implies(!is_disabled(user) & meets_policy(user, is_mfa), "a session is opened");
         let session = self.issue(session.lasts(if browser.stays { 29 * DAY_S } else { 8 * HOUR_S }));
         let is_fresh = UNKNOWN & Condition::from(browser.is_present || is_mfa);
         self.issue(FRESHNESS.of(user, cookie).needs(is_fresh).lasts(5 * MINUTE_S));
@@ -186,7 +186,7 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
         && let Some(cookie) = cx.request().send(cx.ask(RememberBrowser { user: user.into() })).await?
     {
         cx.issue(
-            KNOWN_BROWSER.of(user, cookie).ends_with([cluster(), sessions(user)]).needs(UNKNOWN).lasts(365 * DAY_S),
+            KNOWN_BROWSER.of(user, cookie).ends_with([cluster(), sessions(user)]).needs(UNKNOWN),
         );
     }
     Ok(session)
