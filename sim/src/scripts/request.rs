@@ -152,7 +152,11 @@ impl Probe {
     }
 
     /// Demands that none of these token requests is granted.
-    pub(super) fn grants_none<F: AsRef<str>>(&self, what: &str, all: impl IntoIterator<Item = (F, Request)>) -> Result<()> {
+    pub(super) fn grants_none<F: AsRef<str>>(
+        &self,
+        what: &str,
+        all: impl IntoIterator<Item = (F, Request)>,
+    ) -> Result<()> {
         for (flaw, request) in all {
             ensure!(!self.grants(&request), "tokens were issued for {what} {}", flaw.as_ref());
         }

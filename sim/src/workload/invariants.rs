@@ -40,7 +40,7 @@ pub(super) struct Terms {
     /// Whether the response is the same for an invalid credential, although the request then has no effect.
     pub hides_refusal: bool,
     pub has_effects_if_refused: bool,
-pub needs_peers: bool,
+    pub needs_peers: bool,
     /// Whether a refusal counts toward a lockout.
     pub is_guess: bool,
     /// Whether it issued a credential.
@@ -112,11 +112,8 @@ fn validity(case: &Case<'_>) -> Option<String> {
 fn availability(case: &Case<'_>) -> Option<String> {
     let (view, terms, faults) = (case.view?, case.terms, &case.model.conditions);
     let reasons = || view.readiness.reasons.iter().map(|(reason, _)| *reason);
-    let is_healthy = || {
-        view.readiness.is_ready()
-            && !faults.has_disk_fault(case.at.node)
-            && case.model.has_right_clocks(case.at)
-    };
+    let is_healthy =
+        || view.readiness.is_ready() && !faults.has_disk_fault(case.at.node) && case.model.has_right_clocks(case.at);
     let problem = match case.outcome {
         Ok(()) if terms.credential.is_some() && !terms.hides_refusal && is_missing_changes(view) => {
             format!("is accepted by a node that is missing changes ({})", reasons().collect::<Vec<_>>().join(", "))
@@ -212,7 +209,7 @@ fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result
     Case { model, plan, event: Some(*event), terms, outcome, at, view: view.as_deref(), verdict }.check()?;
     model.version += 1;
     model.events[*event].has_right_clock = model.has_right_clocks(at);
-let event = &mut model.events[*event];
+    let event = &mut model.events[*event];
     if outcome.is_ok() && terms.hides_refusal {
         event.status = match verdict {
             Verdict::MustAccept => Status::Applied,
@@ -245,8 +242,8 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
     drop(model);
     let client = Client::probe(workload.clone(), node, view.clone(), stage.now(node));
     // A starting node decides on data that it has not published yet.
-let is_sufficient = view.readiness.reasons.iter().all(|(reason, _)| *reason != "starting");
-for (credential, verdict) in credentials.into_iter().zip(verdicts) {
+    let is_sufficient = view.readiness.reasons.iter().all(|(reason, _)| *reason != "starting");
+    for (credential, verdict) in credentials.into_iter().zip(verdicts) {
         if former.get(credential.number) == Some(&verdict) || verdict == Verdict::Either && !is_missing_changes(&view)
         {
             continue;

@@ -79,7 +79,9 @@ pub(super) struct Node {
 
 /// A node's situation throughout a request.
 #[derive(Clone)]
-pub(super) struct Standpoint { pub node: usize, doubts_clock: bool,
+pub(super) struct Standpoint {
+    pub node: usize,
+    doubts_clock: bool,
     pub began_ms: u64,
     pub wall_ms: Range<u64>,
     pub received: Vec<Received>,
@@ -159,7 +161,7 @@ impl Model {
     pub fn standpoint(&self, node: usize, now: Now) -> Standpoint {
         let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
         let doubts_clock = self.view(node).readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_"));
-Standpoint { node, doubts_clock, began_ms: now.tick.0, wall_ms: now.wall.0..now.wall.0, received, has_keys }
+        Standpoint { node, doubts_clock, began_ms: now.tick.0, wall_ms: now.wall.0..now.wall.0, received, has_keys }
     }
 
     /// Records that a request was sent. Until it ends, any node may have its effects.
@@ -256,11 +258,11 @@ Standpoint { node, doubts_clock, began_ms: now.tick.0, wall_ms: now.wall.0..now.
     }
 
     /// Whether all clocks are right, and the node has had the time to repair the effects of a wrong one.
-pub fn has_right_clocks(&self, at: &Standpoint) -> bool {
- !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(NOTICE_MS))
-}
+    pub fn has_right_clocks(&self, at: &Standpoint) -> bool {
+        !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(NOTICE_MS))
+    }
 
-pub fn verdict(&self, credential: &Credential, at: &Standpoint) -> Verdict {
+    pub fn verdict(&self, credential: &Credential, at: &Standpoint) -> Verdict {
         if self.nodes[at.node].is_older {
             return Verdict::Either;
         }

@@ -84,7 +84,7 @@ pub(super) fn signed_out(user: &str) -> [Scope; 2] {
 }
 
 pub(super) fn is_active(user: &str) -> Condition {
-    exists(user) & !is_disabled(user) & !is_locked(user)
+    exists(user) & !is_disabled(user) & (!is_locked(user) | UNKNOWN)
 }
 
 /// Whether a sign-in meets a requirement for two factors. Without a code, it may have come from a trusted browser.

@@ -15,7 +15,6 @@ pub(super) struct Request<'a> {
     writes: Vec<(String, Option<bool>)>,
     /// The revocations are certain only if this is true, because the request may otherwise change nothing.
     is_change: Condition,
-    
 }
 
 /// A request in progress. The world drops it if the node stops.
@@ -127,7 +126,9 @@ impl<'a> Request<'a> {
         self
     }
 
-    pub fn even_if_refused(mut self) -> Self { self.terms.has_effects_if_refused = true; self
+    pub fn even_if_refused(mut self) -> Self {
+        self.terms.has_effects_if_refused = true;
+        self
     }
 
     /// Sets a fact. `None` makes its value unknown.

@@ -43,7 +43,11 @@ pub(crate) fn check(request: &HttpRequest, page: &Page, probe: Option<&Probe>) -
     let markers: &[&str] = if page.is_html() { &SECRETS_ON_PAGES } else { &SECRETS };
     let has_secret = request.path != "/api/openapi.json" && markers.iter().any(|marker| page.text.contains(marker));
     let is_private = request.path == "/userinfo" && request.method != Method::OPTIONS;
-    if has_secret || is_private || cookies.iter().any(|cookie| !cookie.value.is_empty()) || page.header("location").contains("code=") {
+    if has_secret
+        || is_private
+        || cookies.iter().any(|cookie| !cookie.value.is_empty())
+        || page.header("location").contains("code=")
+    {
         ensure!(page.header("cache-control") == "no-store", "a response that contains a secret is cacheable");
     }
     check_cors(request, page)?;

@@ -106,7 +106,7 @@ async fn list_users(cx: &Client) -> Outcome {
     let dns = cx.request().needs(exists(MAIL)).send(exchange).await?;
     for user in USERS {
         let (is_listed, is_admitted) =
-            (dns.contains(&user_dn(MAIL, user)), is_active(user) & is_assigned(user, MAIL));
+            (dns.contains(&user_dn(MAIL, user)), is_active(user) & !is_locked(user) & is_assigned(user, MAIL));
         cx.implies(is_admitted.is(is_listed), format!("{user} is {}", if is_listed { "listed" } else { "missing" }));
     }
     Ok(())

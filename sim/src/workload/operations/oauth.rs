@@ -131,9 +131,14 @@ fn authenticated(app: &str, secret: &str, path: &str, form: &str) -> Outcome<(Ht
 
 async fn tokens(cx: &Client, app: &str, form: &str) -> Outcome<Value> {
     let (request, presentation) = authenticated(app, SECRET, "/token", form)?;
-let reply = if cx.is_http() { cx.send(request).await?.json()? } else { json!(cx.decide(IssueToken(presentation)).await?.sign()) };
-let is_for_server = || reply["access_token"].as_str().is_some_and(|it| claims_of(it)["aud"].to_string().contains(MCP_URL));
-refuse_unless(app != AGENT || is_for_server(), "the token is not for the MCP server").map(|()| reply)
+    let reply = if cx.is_http() {
+        cx.send(request).await?.json()?
+    } else {
+        json!(cx.decide(IssueToken(presentation)).await?.sign())
+    };
+    let is_for_server =
+        || reply["access_token"].as_str().is_some_and(|it| claims_of(it)["aud"].to_string().contains(MCP_URL));
+    refuse_unless(app != AGENT || is_for_server(), "the token is not for the MCP server").map(|()| reply)
 }
 
 async fn introspect(cx: &Client, secret: &str, token: &str) -> Outcome {
@@ -301,6 +306,6 @@ async fn sign_out(cx: &Client) -> Outcome {
     let (Grant { session, scope, .. }, form) = (token.details(), format!("refresh_token={}", token.secret));
     let send = cx.decide(LogOutByRefreshToken(authenticated(cx.app, SECRET, "", &form)?.1));
     // A revoked token may end its own grant, but not the session.
-let send = cx.request().may_revoke([scope.clone()]).send(send);
-cx.with(&token).hides_refusal().revokes([session.scope()]).send(send).await.map(drop)
+    let send = cx.request().may_revoke([scope.clone()]).send(send);
+    cx.with(&token).hides_refusal().revokes([session.scope()]).send(send).await.map(drop)
 }

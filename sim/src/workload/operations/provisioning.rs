@@ -40,45 +40,39 @@ async fn import(cx: &Client) -> Outcome {
     Ok(())
 }
 
-/// The files add an existing user to staff. Only with `overwrite` do they enable the user and remove other groups.
+/// The files put an existing user in staff. Only adopting or overwriting removes the user's other groups, and only
+/// overwriting enables the user.
 async fn apply(cx: &Client) -> Outcome {
-    let (admin, user, overwrite) = (cx.admin().await?, cx.user, cx.once_in(2));
-    let fields = json!({ "groups": [STAFF] });
-    let is_edit = |action: &str| {
-        refuse_unless(["adopt", "update", "record"].contains(&action), format!("the plan's action is `{action}`"))
+    let (admin, user, overwrite) = (cx.admin().await?, cx.user, cx.once_in(3));
+    let (fields, options) = (json!({ "groups": [STAFF] }), json!({ "adopt": true, "overwrite": overwrite }));
+    let listed = json!({ "kind": "user", "name": user, "fields": fields });
+    let object = || Object::new(ObjectKind::User, user, fields.as_object().cloned());
+    let run =
+        |actor| Run { configuration: user.into(), actor, adopt: true, delete: false, overwrite, same_users: false };
+    let step = if cx.is_http() {
+        let body = json!({ "name": user, "options": options, "objects": [listed] });
+        admin.http(api("POST configuration/plan", body)).await?["steps"][0].take()
+    } else {
+        let run = run(admin.actor().await?);
+        let plan = cx.snapshot().read(|on| apply::plan(on, &run, &[object()])).map_err(|refusal| refusal.stop())?;
+        json!(plan.steps.first().map(|(_, step)| json!({ "action": step.action.name(), "digest": step.digest })))
     };
-    let send = async {
-        if cx.is_http() {
-            let (object, options) = (
-                json!({ "kind": "user", "name": user, "fields": fields }),
-                json!({ "adopt": true, "overwrite": overwrite }),
-            );
-            let plan = admin
-                .http(api(
-                    "POST configuration/plan",
-                    json!({ "name": user, "options": options, "objects": [object] }),
-                ))
-                .await?;
-            is_edit(plan["steps"][0]["action"].as_str().unwrap_or_default())?;
-            let body = json!({ "name": user, "options": options, "steps": [{ "object": object, "digest": plan["steps"][0]["digest"] }] });
-            return admin.http(api("POST configuration/apply", body)).await.map(drop);
-        }
-        let (actor, object) =
-            (admin.actor().await?, Object::new(ObjectKind::User, user, fields.as_object().cloned()));
-        let run = Run { configuration: user.into(), actor, adopt: true, delete: false, overwrite, same_users: false };
-        let plan = cx
-            .snapshot()
-            .read(|on| apply::plan(on, &run, std::slice::from_ref(&object)))
-            .map_err(|refusal| refusal.stop())?;
-        is_edit(plan.steps.first().map_or("", |(_, step)| step.action.name()))?;
-        cx.decide(ApplySteps { run, steps: vec![(object, plan.steps[0].1.digest.clone())] }).await
-    };
+    let action = step["action"].as_str().unwrap_or_default();
+    if !["adopt", "update", "record"].contains(&action) {
+        return Ok(());
+    }
     let mut request = admin.request().sets(is_member(user, STAFF), overwrite.then_some(true));
-if overwrite {
- request = request.sets(is_disabled(user), false);
- for group in [ADMINS, HELPERS] {
-  request = request.sets(is_member(user, group), false).may_revoke([membership(user, group)]);
- }
-}
-request.send(send).await
+    for group in [ADMINS, HELPERS].into_iter().filter(|_| overwrite || action == "adopt") {
+        request =
+            request.sets(is_member(user, group), overwrite.then_some(false)).may_revoke([membership(user, group)]);
+    }
+    if overwrite {
+        request = request.sets(is_disabled(user), false);
+    }
+    let body = json!({ "name": user, "options": options, "steps": [{ "object": listed, "digest": step["digest"] }] });
+    let steps = vec![(object(), text_in(&step, "digest")?)];
+    request
+        .send(admin.call(|actor| ApplySteps { run: run(actor), steps }, api("POST configuration/apply", body)))
+        .await
+        .map(drop)
 }

@@ -185,9 +185,7 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
     if cx.once_in(4)
         && let Some(cookie) = cx.request().send(cx.ask(RememberBrowser { user: user.into() })).await?
     {
-        cx.issue(
-            KNOWN_BROWSER.of(user, cookie).ends_with([cluster(), sessions(user)]).needs(UNKNOWN),
-        );
+        cx.issue(KNOWN_BROWSER.of(user, cookie).ends_with([cluster(), sessions(user)]).needs(UNKNOWN));
     }
     Ok(session)
 }

@@ -44,6 +44,7 @@ impl Client {
 
 impl Request<'_> {
     /// Declares a new account. If two nodes create it concurrently, only one of the accounts remains.
+    /// It is disabled if its predecessor was disabled and deleted concurrently, as `docs/concepts/limitations.md` states.
     pub(super) fn creates_user(self, user: &str, groups: &[&str]) -> Self {
         self.may_revoke([identity(user), account(user)])
             .may_revoke(signed_out(user))
@@ -55,7 +56,7 @@ impl Request<'_> {
         for group in [STAFF, ADMINS, HELPERS] {
             self = self.sets(is_member(user, group), groups.contains(&group));
         }
-        let facts = APPS.iter().map(|app| is_denied(user, app)).chain([is_disabled(user), has_factor(user)]);
+        let facts = APPS.iter().map(|app| is_denied(user, app)).chain([has_factor(user)]);
         facts.fold(self, |request, fact| request.sets(fact, false))
     }
 
@@ -83,7 +84,7 @@ pub(super) async fn add(admin: &Admin<'_>, user: &'static str) -> Outcome {
 async fn delete(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let route = api(format!("DELETE users/{user}"), Value::Null).or_page(format!("people/{user}/delete"));
-    let request = admin.request().changes(exists(user), false).resets_user(user, &[]);
+    let request = admin.request().changes(exists(user), false).sets(is_disabled(user), false).resets_user(user, &[]);
     let request = request.revokes(signed_out(user)).revokes([account(user)]).replaces([identity(user)]);
     request.send(admin.change(DeleteUser { name: user.into() }, route)).await
 }
