@@ -135,6 +135,8 @@ impl Recorder {
         let (title, fault, asked) = (verb.title(), verb.is_fault(), verb.is_asked());
         self.step = asked.then_some(self.book.history.entries.len());
         self.asked = self.step.or(self.asked);
+        // An operation can make several writes and still be refused, so only its result gets its title.
+        self.step.take_if(|_| matches!(verb, Verb::Perform(_)));
         if let (Some(node), Some(step)) = (node, self.step) {
             self.nodes[node].lately = Some((step, self.book.now_ms + self.patience_ms));
         }

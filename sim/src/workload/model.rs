@@ -1,11 +1,11 @@
 //! The history of requests, and the verdict that it implies for a credential on a node: must accept, must reject, or
-//! either. Each exception here is one that `docs/concepts/guarantees.md` or `revocation.md` states.
+//! either. Each exception here is one that a page in `docs/concepts` states.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use symbolon_core::state::{EntryId, View};
+use symbolon_core::state::{EntryId, EntryKind, View};
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, Scope};
@@ -82,6 +82,8 @@ pub(super) struct Node {
 pub(super) struct Standpoint {
     pub node: usize,
     doubts_clock: bool,
+    /// Whether the node still has cutoffs that its peers may have purged.
+    has_expired_cutoffs: bool,
     pub began_ms: u64,
     pub wall_ms: Range<u64>,
     pub received: Vec<Received>,
@@ -161,7 +163,17 @@ impl Model {
     pub fn standpoint(&self, node: usize, now: Now) -> Standpoint {
         let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
         let doubts_clock = self.view(node).readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_"));
-        Standpoint { node, doubts_clock, began_ms: now.tick.0, wall_ms: now.wall.0..now.wall.0, received, has_keys }
+        let is_expired = |(expiry, id, _): (Wall, &EntryId, _)| id.kind == EntryKind::CUTOFF && expiry < now.wall;
+        let has_expired_cutoffs = self.view(node).entries.iter().any(is_expired);
+        Standpoint {
+            node,
+            doubts_clock,
+            has_expired_cutoffs,
+            began_ms: now.tick.0,
+            wall_ms: now.wall.0..now.wall.0,
+            received,
+            has_keys,
+        }
     }
 
     /// Records that a request was sent. Until it ends, any node may have its effects.
@@ -271,6 +283,7 @@ impl Model {
         let mut is_certain = has_right_clock
             && get(&at.received, credential.event) == Received::Yes
             && at.has_keys.get(credential.event) == Some(&true)
+            && !at.has_expired_cutoffs
             && !self.nodes[issuance.node].is_leaving
             && self.conditions.largest_clock_error_ms() <= DAY_MS;
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();

@@ -4,7 +4,7 @@ use crate::source::{self, Source};
 use crate::{Finding, lines, uphold};
 
 /// The code that runs on simulated hosts.
-const SIMULATED: &[&str] = &["node/server/src/", "sim/src/worlds/", "sim/src/scripts/"];
+const SIMULATED: &[&str] = &["node/server/src/", "sim/src/worlds/", "sim/src/scripts/", "sim/src/workload/"];
 /// Parts of it that only run in real processes: the production side of ports.
 const NOT_SIMULATED: &[&str] = &[
     "node/server/src/runtime/clock.rs",

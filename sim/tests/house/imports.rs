@@ -76,6 +76,7 @@ const TESTBED: Layers = &[
     &["report", "simulation"],
     &["guidance", "mutants"],
     &["worlds"],
+    &["workload"],
     &["checks", "scripts"],
     &["history"],
     &["model"],
@@ -97,10 +98,11 @@ const ENGINE_LAYERS: Layers = &[
 /// The only imports that run upwards, all in the testbed. A verb is one file, so it names the calls that it makes in a
 /// world, and whatever judges a run reads these calls.
 const UPWARDS: &[(&str, &[&str])] = &[
-    ("sim/src/plan", &["worlds", "checks", "scripts"]),
+    ("sim/src/plan", &["worlds", "checks", "scripts", "workload"]),
     ("sim/src/model", &["worlds", "history"]),
     ("sim/src/checks", &["worlds"]),
     ("sim/src/scripts", &["worlds"]),
+    ("sim/src/workload", &["worlds"]),
 ];
 
 /// A name with `::` is a module that is layered separately from its folder.

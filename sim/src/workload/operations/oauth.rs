@@ -103,8 +103,8 @@ impl Grant {
         let access = self.credential(&ACCESS_TOKEN, &access).ends_with(key.clone());
         let lifetime_s = reply["expires_in"].as_u64().unwrap_or_default().min(ACCESS_S);
         cx.issue(access.needs(exists(AUDITOR) | UNKNOWN).lasts(lifetime_s));
-        let is_new = |token: &&str| cx.any(|known| known.secret == *token).is_err();
-        if let Some(token) = reply["refresh_token"].as_str().filter(is_new) {
+
+        if let Some(token) = reply["refresh_token"].as_str() {
             cx.issue(self.credential(&REFRESH_TOKEN, token).ends_with(key).lasts_between(7 * DAY_S..29 * DAY_S));
         }
         Ok(())
@@ -240,11 +240,16 @@ async fn redeem(cx: &Client, code: &Arc<Credential>) -> Outcome {
 async fn refresh(cx: &Client) -> Outcome {
     let token = cx.usable(&REFRESH_TOKEN, cx.user)?;
     let mut request = cx.with(&token).and_nothing_else();
-    if [PHONE, TOOLS].contains(&token.app) {
+    let rotates = [PHONE, TOOLS].contains(&token.app);
+    if rotates {
         cx.spend(&token);
         request = request.may_revoke([token.scope()]);
     }
-    token.details::<Grant>().issue(cx, &request.send(tokens(cx, token.app, &refreshing(&token))).await?)
+    let mut reply = request.send(tokens(cx, token.app, &refreshing(&token))).await?;
+    if !rotates {
+        reply["refresh_token"].take();
+    }
+    token.details::<Grant>().issue(cx, &reply)
 }
 
 async fn revoke(cx: &Client) -> Outcome {

@@ -112,7 +112,10 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
         }
         Err(why) if is_scripts => stage.refuse(why),
         Err(why) => {
-            stage.tell(|recorder| recorder.in_vain(why));
+            stage.tell(|recorder| {
+                recorder.resume(open.step);
+                recorder.in_vain(why);
+            });
             stage.run_mut().script.refused_unawaited.insert(open.act, why.clone());
         }
     }
@@ -129,7 +132,10 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
         _ => {}
     }
     if went_well {
-        stage.tell(|recorder| recorder.went_well(open.node));
+        stage.tell(|recorder| {
+            recorder.resume(open.step);
+            recorder.went_well(open.node);
+        });
     }
 }
 
