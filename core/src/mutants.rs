@@ -346,6 +346,8 @@ pub enum Mutant {
     SpentCodeNotRevoked,
     SiteCheckWhileStale,
     SamlEchoesContext,
+    ConsentComparesClocks,
+    StaleNodeMailsLinks,
 }
 
 #[cfg(not(feature = "mutants"))]

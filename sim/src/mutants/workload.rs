@@ -93,4 +93,10 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(1))
         .does("An email is not sent again after a temporary failure.")
         .breaks(MAIL),
+    bug("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(56))
+        .does("A consent is invalid if its node's clock is behind the app's creation.")
+        .breaks(REVOCATION),
+    bug("stale-node-mails-links", Core(StaleNodeMailsLinks), BySeeds(52))
+        .does("A node that is missing changes emails reset links.")
+        .breaks(AVAILABILITY),
 ];
