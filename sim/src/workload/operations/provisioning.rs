@@ -51,7 +51,7 @@ async fn apply(cx: &Client) -> Outcome {
         |actor| Run { configuration: user.into(), actor, adopt: true, delete: false, overwrite, same_users: false };
     let step = if cx.is_http() {
         let body = json!({ "name": user, "options": options, "objects": [listed] });
-        admin.http(api("POST configuration/plan", body)).await?["steps"][0].take()
+        admin.http(api("POST configuration/plan", body)).await?["steps"][0].clone()
     } else {
         let run = run(admin.actor().await?);
         let plan = cx.snapshot().read(|on| apply::plan(on, &run, &[object()])).map_err(|refusal| refusal.stop())?;
