@@ -145,10 +145,10 @@ impl Schedule {
         vec![step(0, rng.at(1).below(self.nodes), verb)]
     }
 
-    /// A link that carries about 40 KiB within a round timeout.
+    /// A link that carries about 24 KiB within a round timeout.
     fn slow_link(&self, lasts: Option<Span>) -> SlowLink {
         let timeout_ms = self.plan.gossip.config().round_timeout.as_millis() as u64;
-        SlowLink { kib_per_s: NonZeroU64::MIN.saturating_add(40_000 / timeout_ms), lasts }
+        SlowLink { kib_per_s: NonZeroU64::MIN.saturating_add(24_000 / timeout_ms), lasts }
     }
 
     fn silent_hosts(&mut self, rng: KeyedRng) {
@@ -247,6 +247,8 @@ impl Schedule {
         self.operate(2_500);
         if !down.is_empty() && rng.at(3).permille(300) {
             match down.start {
+                // Accepting an earlier list of members would undo the removal, so the operator waits for the peers.
+                1 if new_machine && members < self.nodes => {}
                 1 => self.add(0, AcceptDatabase { yes: Yes }),
                 _ => self.add(0, ResumeNode { yes: Yes, from: Some(name(1)) }),
             }
@@ -260,7 +262,7 @@ impl Schedule {
         self.plan.gossip.part_cells = None;
         self.add(1, Kill { yes: Yes, lasts: Some(Span::of_ms(2_000)) });
         self.add(1, self.slow_link(Some(Span::of_ms(12_000))));
-        let count = rng.between(350, 450) as usize;
+        let count = rng.between(450, 550) as usize;
         self.add(0, CreateClients { prefix: "bulk".into(), count, auth: Auth::default(), scope: String::new() });
         self.operate(5_000);
         self.at_ms += 7_000;
