@@ -348,6 +348,7 @@ pub enum Mutant {
     SamlEchoesContext,
     ConsentComparesClocks,
     StaleNodeMailsLinks,
+    ExpiredCutoffReturns,
 }
 
 #[cfg(not(feature = "mutants"))]

@@ -99,4 +99,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("stale-node-mails-links", Core(StaleNodeMailsLinks), BySeeds(52))
         .does("A node that is missing changes emails reset links.")
         .breaks(AVAILABILITY),
+    bug("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(1747))
+        .does("A returning node revives expired cutoffs, which revoke new credentials.")
+        .breaks(REVOCATION),
 ];

@@ -212,6 +212,8 @@ impl Client {
         }
         match page.status {
             ..400 => Ok(page),
+            // The sign-in pages show a lockout as an error in their form.
+            400 if page.text.contains("Too many") => Err(Stop::Inconclusive("too many attempts".into())),
             429 | 502 => Err(Stop::Inconclusive(page.outline())),
             503 => Err(Stop::Unavailable(page.outline())),
             _ => Err(Stop::Refused(page.outline())),

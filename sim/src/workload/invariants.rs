@@ -241,15 +241,13 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
     let former = std::mem::replace(&mut model.nodes[node].probes.verdicts, verdicts.clone());
     drop(model);
     let client = Client::probe(workload.clone(), node, view.clone(), stage.now(node));
-    // A starting node decides on data that it has not published yet.
-    let is_sufficient = view.readiness.reasons.iter().all(|(reason, _)| *reason != "starting");
     for (credential, verdict) in credentials.into_iter().zip(verdicts) {
         if former.get(credential.number) == Some(&verdict) || verdict == Verdict::Either && !is_missing_changes(&view)
         {
             continue;
         }
         let outcome = client.present_now(&credential);
-        let terms = Terms { credential: Some(credential), is_sufficient, ..Terms::default() };
+        let terms = Terms { credential: Some(credential), is_sufficient: true, ..Terms::default() };
         let (model, view) = (&*workload.model(), Some(&*view));
         Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()?;
     }

@@ -47,6 +47,10 @@ pub(super) fn cluster() -> Scope {
     Scope("the cluster".to_owned())
 }
 
+pub(super) fn suspends_app_passwords() -> Condition {
+    Condition::Fact("the suspension of app passwords is on".to_owned())
+}
+
 pub(super) fn staff_policy() -> Condition {
     Condition::Fact("a second factor is required of staff".to_owned())
 }

@@ -42,7 +42,11 @@ async fn create(cx: &Client) -> Outcome {
     let (secret, id) = cx.with(&session).needs(exists(app) & is_assigned(user, app)).send(send).await?;
     let password =
         APP_PASSWORD.of(user, secret).with(id).for_app(app, session.is_mfa()).ends_with([app_passwords(user)]);
-    let password = password.needs(if user == GUEST { providers::has_recent_sign_in() } else { true.into() });
+    let password = password.needs(if user == GUEST {
+        providers::has_recent_sign_in() | !suspends_app_passwords() & UNKNOWN
+    } else {
+        true.into()
+    });
     cx.present(&cx.issue(password.lasts(days.map_or(UNLIMITED_S, |days| days * DAY_S)))).await
 }
 

@@ -135,12 +135,16 @@ async fn reset(cx: &Client) -> Outcome {
 }
 
 async fn set_policy(cx: &Client) -> Outcome {
-    let (admin, is_on) = (cx.admin().await?, cx.toggled(staff_policy()));
+    let is_on = cx.toggled(staff_policy());
     let values = json!({ "two_factor_groups": Vec::from_iter(is_on.then_some(STAFF)) });
+    save_policies(&cx.admin().await?, values, staff_policy(), is_on).await
+}
+
+pub(super) async fn save_policies(admin: &admin::Admin<'_>, values: Value, fact: Condition, is_on: bool) -> Outcome {
     let route = api("PATCH settings/policies", json!({ "values": values }));
     admin
         .request()
-        .sets(staff_policy(), is_on)
+        .sets(fact, is_on)
         .send(admin.change(SetPolicies { values, replaces: false, author: None }, route))
         .await
 }

@@ -122,6 +122,12 @@ async fn populate(cx: &Client) -> Outcome {
             users::add_group(&admin, group).await?;
         }
     }
+    if cx.expects(suspends_app_passwords()) != Some(true) && cx.expects(staff_policy()) == Some(false) {
+        tolerate(
+            factors::save_policies(&admin, json!({ "suspend_app_passwords": true }), suspends_app_passwords(), true)
+                .await,
+        )?;
+    }
     for name in [AUDITOR].iter().chain(LOCAL_USERS).chain(APPS) {
         let outcome = match LOCAL_USERS.contains(name) {
             _ if cx.expects(exists(name)) == Some(true) => continue,

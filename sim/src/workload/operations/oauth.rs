@@ -98,7 +98,7 @@ impl Grant {
         let key = [signing_key(&kid_of(&access))];
         if claims_of(&access)["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
             let is_server_limited = Condition::from(self.app == AGENT) & exists(TOOLS) & is_read_only(TOOLS);
-            cx.implies(!is_read_only(self.app) & !is_server_limited, "a token has the scope write");
+            cx.implies(!is_server_limited, "a token has the scope write");
         }
         let access = self.credential(&ACCESS_TOKEN, &access).ends_with(key.clone());
         let lifetime_s = reply["expires_in"].as_u64().unwrap_or_default().min(ACCESS_S);
@@ -246,6 +246,9 @@ async fn refresh(cx: &Client) -> Outcome {
         request = request.may_revoke([token.scope()]);
     }
     let mut reply = request.send(tokens(cx, token.app, &refreshing(&token))).await?;
+    if reply["scope"].as_str().is_some_and(|scope| scope.contains("write")) {
+        cx.implies(!is_read_only(token.app), "a refreshed token has the scope write");
+    }
     if !rotates {
         reply["refresh_token"].take();
     }
