@@ -10,8 +10,10 @@ use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-api-token", 3, "CALLER creates an API token for USER", |cx| Box::pin(add(cx)))
-        .users(&[ROOT, DESK, "jan"]),
-    operation("revoke-api-token", 1, "CALLER revokes an API token", |cx| Box::pin(revoke(cx))),
+        .routine()
+        .users(&[ROOT, DESK]),
+    operation("revoke-api-token", 1, "CALLER revokes an API token", |cx| Box::pin(revoke(cx)))
+        .after(&["add-api-token"]),
 ];
 
 /// Its details are its role.

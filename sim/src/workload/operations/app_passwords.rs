@@ -9,6 +9,7 @@ use crate::worlds::client::api::basic;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-app-password", 4, "USER creates an app password for APP", |cx| Box::pin(create(cx)))
+        .routine()
         .users(USERS)
         .apps(&[MAIL, PORTAL]),
     operation("revoke-app-passwords", 1, "CALLER revokes USER's app passwords", |cx| Box::pin(revoke(cx)))

@@ -13,7 +13,8 @@ pub(super) const MCP_URL: &str = "https://tools.example/mcp";
 pub(super) const DEVICE_GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("add-app", 2, "CALLER adds APP", |cx| Box::pin(async { add(&cx.admin().await?, cx.app).await }))
+    operation("add-app", 1, "CALLER adds APP", |cx| Box::pin(async { add(&cx.admin().await?, cx.app).await }))
+        .after(&["delete-app"])
         .apps(APPS),
     operation("delete-app", 1, "CALLER deletes APP", |cx| Box::pin(delete(cx))).apps(APPS),
     operation("restrict-app", 2, "CALLER sets the access rule of APP", |cx| Box::pin(restrict(cx))).apps(APPS),

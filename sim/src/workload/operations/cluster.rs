@@ -15,9 +15,11 @@ use crate::worlds::turmoil_mode::read_invitation;
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("end-everything", 1, "CALLER revokes all sessions in the cluster", |cx| Box::pin(end_everything(cx))),
     operation("rotate-key", 1, "CALLER rotates a signing or wrapping key", |cx| Box::pin(rotate_key(cx))),
-    operation("withdraw-key", 1, "CALLER withdraws a signing key", |cx| Box::pin(withdraw_key(cx))),
-    operation("invite-node", 2, "CALLER invites a node", |cx| Box::pin(invite_node(cx))),
-    operation("revoke-node-invitation", 1, "CALLER revokes a node invitation", |cx| Box::pin(revoke_invitation(cx))),
+    operation("withdraw-key", 1, "CALLER withdraws a signing key", |cx| Box::pin(withdraw_key(cx)))
+        .after(&["authorize"]),
+    operation("invite-node", 2, "CALLER invites a node", |cx| Box::pin(invite_node(cx))).routine(),
+    operation("revoke-node-invitation", 1, "CALLER revokes a node invitation", |cx| Box::pin(revoke_invitation(cx)))
+        .after(&["invite-node"]),
 ];
 
 /// Its details are the invitation and the node that created it, which is the only one to accept it.

@@ -14,9 +14,12 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("set-address", 1, "CALLER sets USER's email address", |cx| Box::pin(set_address(cx)))
         .users(LOCAL_USERS),
     operation("change-address", 2, "USER requests a new email address", |cx| Box::pin(request_change(cx)))
+        .routine()
         .users(LOCAL_USERS),
-    operation("confirm-address", 1, "a user confirms an email address", |cx| Box::pin(confirm(cx))),
+    operation("confirm-address", 1, "a user confirms an email address", |cx| Box::pin(confirm(cx)))
+        .after(&["change-address"]),
     operation("forget-password", 2, "USER requests a reset link", |cx| Box::pin(forget_password(cx)))
+        .routine()
         .users(LOCAL_USERS),
     Operation {
         duration_ms: OUTAGE_MS + RETRY_MS,

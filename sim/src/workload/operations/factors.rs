@@ -13,7 +13,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-authenticator", 2, "USER sets up an authenticator app", |cx| Box::pin(add_authenticator(cx)))
         .users(USERS),
     operation("use-passkey", 2, "USER adds or uses a passkey", |cx| Box::pin(use_passkey(cx))).users(LOCAL_USERS),
-    operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset(cx))).users(USERS),
+    operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset(cx)))
+        .after(&["add-authenticator"])
+        .users(USERS),
     operation("set-policy", 1, "CALLER changes the two-factor policy of staff", |cx| Box::pin(set_policy(cx))),
 ];
 

@@ -8,9 +8,12 @@ use super::admin::Response;
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("add-invitation", 3, "CALLER creates an invitation", |cx| Box::pin(create(cx))),
-    operation("revoke-invitation", 1, "CALLER revokes an invitation", |cx| Box::pin(revoke(cx))),
-    operation("use-invitation", 1, "a visitor joins as USER", |cx| Box::pin(join(cx))).users(&["jan", "jana"]),
+    operation("add-invitation", 3, "CALLER creates an invitation", |cx| Box::pin(create(cx))).routine(),
+    operation("revoke-invitation", 1, "CALLER revokes an invitation", |cx| Box::pin(revoke(cx)))
+        .after(&["add-invitation"]),
+    operation("use-invitation", 1, "a visitor joins as USER", |cx| Box::pin(join(cx)))
+        .after(&["add-invitation", "delete-user"])
+        .users(&["jan", "jana"]),
 ];
 
 /// Its details are its ID.

@@ -10,8 +10,12 @@ use crate::scripts::http::ldap::{self, send_once, user_dn};
 use crate::worlds::turmoil_mode::LdapConnection;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("ldap-bind", 3, "USER binds to APP over LDAP", |cx| Box::pin(connect(cx))).users(USERS).apps(&[MAIL]),
+    operation("ldap-bind", 3, "USER binds to APP over LDAP", |cx| Box::pin(connect(cx)))
+        .routine()
+        .users(USERS)
+        .apps(&[MAIL]),
     operation("ldap-search", 3, "APP lists its users over LDAP", |cx| Box::pin(list_users(cx)))
+        .routine()
         .apps(&[MAIL])
         .over_http(),
 ];

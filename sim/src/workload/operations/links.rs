@@ -6,8 +6,11 @@ use super::admin::Response;
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("add-link", 4, "CALLER creates a reset link for USER", |cx| Box::pin(create(cx))).users(LOCAL_USERS),
-    operation("use-link", 1, "a user sets a password with a link", |cx| Box::pin(set_password(cx))),
+    operation("add-link", 4, "CALLER creates a reset link for USER", |cx| Box::pin(create(cx)))
+        .routine()
+        .users(LOCAL_USERS),
+    operation("use-link", 1, "a user sets a password with a link", |cx| Box::pin(set_password(cx)))
+        .after(&["add-link"]),
 ];
 
 pub(super) static LINK: CredentialType = CredentialType::new("reset link", CredentialKind::Link, |cx, it| {

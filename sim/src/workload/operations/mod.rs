@@ -74,6 +74,10 @@ pub(crate) struct Operation {
     pub users: &'static [&'static str],
     pub apps: &'static [&'static str],
     pub needs_http: bool,
+    /// Whether most seeds enable it, because it obtains or uses credentials and ends none.
+    pub is_routine: bool,
+    /// The operations that usually precede it in a generated plan, so that it has something to work on.
+    pub after: &'static [&'static str],
     /// How long the plan must continue after the operation begins.
     pub duration_ms: u64,
     pub(super) run: fn(&Client) -> Pending<'_>,
@@ -85,7 +89,18 @@ const fn operation(
     title: &'static str,
     run: fn(&Client) -> Pending<'_>,
 ) -> Operation {
-    Operation { name, weight, title, users: &[], apps: &[], needs_http: false, duration_ms: 0, run }
+    Operation {
+        name,
+        weight,
+        title,
+        users: &[],
+        apps: &[],
+        needs_http: false,
+        is_routine: false,
+        after: &[],
+        duration_ms: 0,
+        run,
+    }
 }
 
 impl Operation {
@@ -107,6 +122,14 @@ impl Operation {
 
     const fn apps(self, apps: &'static [&'static str]) -> Operation {
         Operation { apps, ..self }
+    }
+
+    const fn routine(self) -> Operation {
+        Operation { is_routine: true, ..self }
+    }
+
+    const fn after(self, after: &'static [&'static str]) -> Operation {
+        Operation { after, ..self }
     }
 
     const fn over_http(self) -> Operation {

@@ -20,20 +20,31 @@ const MCP_CLIENT: (&str, &str) = ("https://agent.example/client.json", "https://
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("authorize", 8, "USER signs in to APP", |cx| Box::pin(sign_in_to_app(cx)))
+        .routine()
         .users(USERS)
         .apps(&[WIKI, PHONE, AGENT, TOOLS]),
     operation("redeem", 2, "an app redeems a new or used code", |cx| {
         Box::pin(async { redeem(cx, &cx.any_of(&CODE)?).await })
-    }),
-    operation("refresh", 3, "an app refreshes USER's tokens", |cx| Box::pin(refresh(cx))).users(USERS),
-    operation("revoke", 2, "an app revokes a token", |cx| Box::pin(revoke(cx))),
+    })
+    .after(&["authorize"]),
+    operation("refresh", 3, "an app refreshes USER's tokens", |cx| Box::pin(refresh(cx)))
+        .routine()
+        .after(&["authorize"])
+        .users(USERS),
+    operation("revoke", 2, "an app revokes a token", |cx| Box::pin(revoke(cx))).after(&["authorize"]),
     operation("approve-device", 1, "USER approves a device of APP", |cx| Box::pin(approve_device(cx)))
+        .routine()
         .users(USERS)
         .apps(CLIENTS),
-    operation("service-token", 1, "APP gets a token for itself", |cx| Box::pin(service_token(cx))).apps(&[WIKI]),
-    operation("wrong-secret", 2, "an app sends a wrong secret", |cx| Box::pin(wrong_secret(cx))),
-    operation("register", 1, "an access token of APP registers an app", |cx| Box::pin(register(cx))).apps(&[WIKI]),
+    operation("service-token", 1, "APP gets a token for itself", |cx| Box::pin(service_token(cx)))
+        .routine()
+        .apps(&[WIKI]),
+    operation("wrong-secret", 2, "an app sends a wrong secret", |cx| Box::pin(wrong_secret(cx))).routine(),
+    operation("register", 1, "an access token of APP registers an app", |cx| Box::pin(register(cx)))
+        .after(&["authorize"])
+        .apps(&[WIKI]),
     operation("sign-out-by-token", 2, "APP ends a session with a refresh token", |cx| Box::pin(sign_out(cx)))
+        .after(&["authorize"])
         .apps(&[WIKI]),
 ];
 

@@ -16,6 +16,7 @@ const URL: &str = "https://sso.example";
 
 pub(super) const OPERATIONS: &[Operation] =
     &[operation("recheck", 3, "a recheck finds USER locked, or the directory fails", |cx| Box::pin(recheck(cx)))
+        .after(&["sign-in"])
         .users(&[EMPLOYEE])];
 
 pub(in crate::workload) fn provider_settings() -> Upstream {
@@ -95,7 +96,7 @@ async fn recheck(cx: &Client) -> Outcome {
                 .fail_rechecks(state)
                 .ok_or(Stop::Refused("a recheck is running".into()))?;
             let report = admin.http(api("POST directory/recheck", json!({}))).await?;
-            return Ok(report.to_string().contains(EMPLOYEE));
+            return Ok(report["revoked"] == 1);
         }
         let (view, mut recheck) = (cx.snapshot().view, Recheck::default());
         while let Some(subjects) = recheck.next_batch(&view) {

@@ -9,7 +9,9 @@ use super::*;
 use crate::scripts::http::imported_hashes::salted_sha256;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("import", 2, "CALLER imports USER", |cx| Box::pin(import(cx))).users(LOCAL_USERS),
+    operation("import", 2, "CALLER imports USER", |cx| Box::pin(import(cx)))
+        .after(&["delete-user"])
+        .users(LOCAL_USERS),
     operation("apply", 2, "CALLER applies a configuration with USER", |cx| Box::pin(apply(cx))).users(LOCAL_USERS),
 ];
 

@@ -16,6 +16,7 @@ const CLASSES: [&str; 4] = ["", "", MULTI_FACTOR, "urn:oasis:names:tc:SAML:2.0:a
 
 pub(super) const OPERATIONS: &[Operation] =
     &[operation("saml-sign-in", 4, "USER signs in to APP with SAML", |cx| Box::pin(sign_in(cx)))
+        .routine()
         .users(USERS)
         .apps(&[PAYROLL])];
 

@@ -11,8 +11,11 @@ use crate::scripts::http::with_json;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("sign-in", 6, "USER signs in", |cx| Box::pin(async { sign_in(cx, cx.user).await.map(drop) }))
+        .routine()
         .users(USERS),
-    operation("mistype", 2, "USER mistypes their name or password", |cx| Box::pin(mistype(cx))).users(LOCAL_USERS),
+    operation("mistype", 2, "USER mistypes their name or password", |cx| Box::pin(mistype(cx)))
+        .routine()
+        .users(LOCAL_USERS),
     operation("sign-out", 3, "USER signs out", |cx| Box::pin(sign_out(cx))).users(USERS),
     operation("change-password", 1, "USER changes their password", |cx| Box::pin(change_password(cx)))
         .users(LOCAL_USERS),
@@ -144,6 +147,14 @@ impl Client {
         let session = SESSION.of(user, cookie).of_sign_in().needs(meets_policy(user, is_mfa)).with(is_mfa);
         self.implies(!is_disabled(user) & meets_policy(user, is_mfa), "a session is opened");
         let session = self.issue(session.lasts(if browser.stays { 29 * DAY_S } else { 8 * HOUR_S }));
+        let opened = self.snapshot().ask(OpenSession { cookie: cookie.to_owned().into() });
+        if opened.is_ok_and(|session| session.authenticated.seconds().abs_diff(self.now().wall.seconds()) < MINUTE_S)
+        {
+            self.implies(
+                (browser.is_present || is_mfa).into(),
+                "auth_time is renewed without any proof from the user",
+            );
+        }
         let is_fresh = UNKNOWN & Condition::from(browser.is_present || is_mfa);
         self.issue(FRESHNESS.of(user, cookie).needs(is_fresh).lasts(5 * MINUTE_S));
         session
@@ -167,7 +178,9 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
         GUEST => providers::sign_in_at_provider(cx, &mut browser).await?,
         EMPLOYEE => providers::sign_in_at_directory(cx, &browser).await?,
         _ => {
-            let password = cx.usable(&PASSWORD, user)?;
+            let password = cx
+                .usable(&PASSWORD, user)
+                .or_else(|_| cx.any(|it| it.of.name == PASSWORD.name && it.user == user))?;
             let name = cx.one_of(&[user.to_owned(), format!("{user} ").to_uppercase()]);
             cx.with(&password).and_nothing_else().send(enter_password(cx, &name, &password.secret, &browser)).await?
         }

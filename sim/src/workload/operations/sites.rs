@@ -7,9 +7,12 @@ use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
     operation("open-site", 5, "USER opens the protected site APP", |cx| Box::pin(open(cx)))
+        .routine()
         .users(USERS)
         .apps(&[PORTAL]),
-    operation("sign-out-at-site", 2, "a user signs out at APP", |cx| Box::pin(sign_out(cx))).apps(&[PORTAL]),
+    operation("sign-out-at-site", 2, "a user signs out at APP", |cx| Box::pin(sign_out(cx)))
+        .after(&["open-site"])
+        .apps(&[PORTAL]),
 ];
 
 /// Its details are the scope of its session.

@@ -7,7 +7,8 @@ use super::sessions::PASSWORD;
 use super::*;
 
 pub(super) const OPERATIONS: &[Operation] = &[
-    operation("add-user", 2, "CALLER adds USER", |cx| Box::pin(async { add(&cx.admin().await?, cx.user).await }))
+    operation("add-user", 1, "CALLER adds USER", |cx| Box::pin(async { add(&cx.admin().await?, cx.user).await }))
+        .after(&["delete-user"])
         .users(LOCAL_USERS),
     operation("delete-user", 1, "CALLER deletes USER", |cx| Box::pin(delete(cx))).users(LOCAL_USERS),
     operation("disable-user", 2, "CALLER disables or enables USER", |cx| Box::pin(disable(cx))).users(USERS),
