@@ -179,12 +179,12 @@ tasks! {
     ApplyConflict apply_conflict 1 "pipelines apply configurations on two sides of a partition",
     ApplyAfterDisabling apply_after_disabling 1 "a pipeline applies a configuration after an administrator's changes",
     ShareBrowser share_browser 3 "two users share a browser, each in their own tab",
-    ImportIdentities import_identities 0 "import users with their subjects and second factors",
-    ImportSubjectConflict import_subject_conflict 0 "both sides of a partition import the same sub",
-    RepeatImport repeat_import 0 "repeat an import after its records were changed or deleted",
-    ImportRoles import_roles 0 "import administrators with and without the option that allows it",
-    ImportClosedRecords import_closed_records 0 "import disabled users, lost second factors and lost access rules",
-    UpgradeImportedSecret upgrade_imported_secret 0 "imported apps use their secrets while another node revokes them",
+    ImportIdentities import_identities 1 "import users with their subjects and second factors",
+    ImportSubjectConflict import_subject_conflict 1 "both sides of a partition import the same sub",
+    RepeatImport repeat_import 1 "repeat an import after its records were changed or deleted",
+    ImportRoles import_roles 1 "import administrators with and without the option that allows it",
+    ImportClosedRecords import_closed_records 1 "import disabled users, lost second factors and lost access rules",
+    UpgradeImportedSecret upgrade_imported_secret 1 "imported apps use their secrets while another node revokes them",
 }
 
 impl Task {

@@ -44,6 +44,10 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
         scripts::configure(&mut config);
     } else if plan.has_workload() {
         workload::configure(&mut config);
+        // Recipes require RS256.
+        if plan.steps().any(|step| matches!(&step.verb, Verb::Perform(it) if it.name == "connect-recipe")) {
+            config.tokens.id_token_algorithms.insert(symbolon_core::crypto::JwsAlgorithm::Rs256);
+        }
     }
     if plan.steps().any(|step| revokes_file_user(&step.verb)) {
         let (name, password_hash) = (FILE_USER.into(), crate::plan::verb::sent_password(FILE_PASSWORD));

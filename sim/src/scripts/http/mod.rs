@@ -33,7 +33,7 @@ mod roles;
 mod routes;
 pub(crate) mod saml;
 mod settings;
-mod sign_in;
+pub(crate) mod sign_in;
 mod tabs;
 
 use std::cell::{Cell, RefCell};

@@ -17,7 +17,7 @@ const CROSS_ORIGIN: [&str; 9] = [
     "/.well-known/",
 ];
 /// The ends of such paths that errands request below the URL of a Keycloak realm.
-const REALM_CROSS_ORIGIN: [&str; 2] = ["/token", "/openid-configuration"];
+const REALM_CROSS_ORIGIN: [&str; 4] = ["/token", "/openid-configuration", "/logout", "/realms/acme"];
 /// Parts of a JSON response that mark it as containing a secret or a user's claims.
 const SECRETS: [&str; 9] = [
     "\"symbolon_api_",
@@ -67,7 +67,7 @@ fn check_cors(request: &HttpRequest, page: &Page) -> Result<()> {
     }
     let is_open =
         CROSS_ORIGIN.iter().any(|path| request.path.starts_with(path)) && !request.path.contains("change-password");
-    let is_of_realm = request.path.contains("/realms/acme/") && page.status != 404;
+    let is_of_realm = request.path.contains("/realms/acme") && page.status != 404;
     let is_open = is_open || is_of_realm && REALM_CROSS_ORIGIN.iter().any(|end| request.path.ends_with(end));
     let allowed = page.header("access-control-allow-origin");
     ensure!(

@@ -22,7 +22,7 @@ impl Browser {
 }
 
 /// A WebAuthn response as the script of a page sends it.
-pub(super) fn credential_json(Answer { id, response }: &Answer) -> Value {
+pub(crate) fn credential_json(Answer { id, response }: &Answer) -> Value {
     json!({ "rawId": base64url(id), "response": {
         "clientDataJSON": base64url(&response.client_data),
         "attestationObject": base64url(&response.attestation_object),

@@ -12,6 +12,7 @@ mod invitations;
 mod ldap;
 mod links;
 mod oauth;
+mod procedures;
 mod providers;
 mod provisioning;
 mod saml;
@@ -51,6 +52,7 @@ const FEATURES: &[&[Operation]] = &[
     ldap::OPERATIONS,
     links::OPERATIONS,
     oauth::OPERATIONS,
+    procedures::OPERATIONS,
     providers::OPERATIONS,
     provisioning::OPERATIONS,
     saml::OPERATIONS,

@@ -25,6 +25,9 @@ pub(in crate::workload) fn provider_settings() -> Upstream {
 
 /// The provider's response to a node, or `None` if it fails. It needs no state, because each code is its ID token.
 pub(crate) fn provider_response(call: &Call) -> Option<Arc<str>> {
+    if let Some(response) = procedures::github_response(&call.address) {
+        return Some(response.to_string().into());
+    }
     let response = match call.address.strip_prefix(URL)? {
         "/token" => {
             json!({ "id_token": parameter(call.form.as_ref()?, "code").filter(|code| code != "fail")?, "access_token": "opaque" })

@@ -20,8 +20,10 @@ fn expand(parts: &[&[u8]]) -> [u8; MODULUS_BYTES] {
 }
 
 impl JwsKeys for FakeRsa {
-    fn generate(&self, _: JwsAlgorithm, _: &dyn Random) -> Option<Zeroizing<Vec<u8>>> {
-        None
+    fn generate(&self, algorithm: JwsAlgorithm, random: &dyn Random) -> Option<Zeroizing<Vec<u8>>> {
+        let mut private = (algorithm == JwsAlgorithm::Rs256).then(|| vec![0; 40])?;
+        random.fill(&mut private);
+        Some(private.into())
     }
 
     fn signing_key(&self, algorithm: JwsAlgorithm, private: &[u8]) -> Option<Arc<dyn JwsSigning>> {
