@@ -52,7 +52,7 @@ pub(super) fn draw_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>
         15..=16 if is_cluster => schedule.absence(period),
         _ => {}
     }
-    if rng.at(4).permille(350) {
+    if rng.at(4).permille(450) {
         schedule.time_skip(rng.at(5));
     }
     schedule.finish()
@@ -76,7 +76,7 @@ fn settings(seed: u64, rng: KeyedRng, is_turmoil: bool) -> Plan {
     }
     let clocks = (0..nodes).map(|node| (name(node), draw::clock(rng.at(5), node)));
     plan.clocks = clocks.filter(|(_, error)| *error != ClockError::default()).collect();
-    if nodes > 1 && rng.at(6).permille(80) {
+    if nodes > 1 && rng.at(6).permille(130) {
         plan.previous_release = vec![name(rng.at(7).below(nodes))];
     }
     if is_turmoil {
@@ -145,10 +145,10 @@ impl Schedule {
         vec![step(0, rng.at(1).below(self.nodes), verb)]
     }
 
-    /// A link that carries about 24 KiB within a round timeout.
+    /// A link that carries about 40 KiB within a round timeout.
     fn slow_link(&self, lasts: Option<Span>) -> SlowLink {
         let timeout_ms = self.plan.gossip.config().round_timeout.as_millis() as u64;
-        SlowLink { kib_per_s: NonZeroU64::MIN.saturating_add(24_000 / timeout_ms), lasts }
+        SlowLink { kib_per_s: NonZeroU64::MIN.saturating_add(40_000 / timeout_ms), lasts }
     }
 
     fn silent_hosts(&mut self, rng: KeyedRng) {
@@ -306,7 +306,7 @@ impl Schedule {
             self.add(0, Partition { groups: groups(rng.at(1), self.nodes), lasts: None });
             self.operate(2_000);
         }
-        let hours = one_of(rng.at(2), &[1, 9, 48, 8 * 24, 29 * 24 + 12, 35 * 24, 35 * 24, 400 * 24]);
+        let hours = one_of(rng.at(2), &[1, 9, 48, 8 * 24, 29 * 24 + 12, 35 * 24, 35 * 24, 35 * 24, 400 * 24]);
         self.skip(hours * HOUR_MS, rng.at(3).permille(600));
         self.operate(500);
         if is_split {

@@ -260,7 +260,10 @@ impl Model {
             let now = Wall(self.conditions.calendar_ms(at_ms));
             expiry < now && self.nodes.iter().flat_map(|it| &it.view).all(|it| it.entries.expiry(id) < Some(now))
         };
-        let has_keys = has_keys[event] || footprint.has_keys_at(view);
+        // After 30 days, a partitioned member may have retired a key that is still in use.
+        let may_retire =
+            self.nodes.len() > 1 && self.conditions.calendar_ms(at_ms) > self.conditions.calendar_ms(0) + CUTOFF_MS;
+        let has_keys = has_keys[event] && !may_retire || footprint.has_keys_at(view);
         if received[event] != Received::Yes
             && let latest @ (Received::Maybe | Received::Yes) = footprint.received_by(view, is_gone)
         {
@@ -285,6 +288,7 @@ impl Model {
             && at.has_keys.get(credential.event) == Some(&true)
             && !at.has_expired_cutoffs
             && !self.nodes[issuance.node].is_leaving
+            && !self.nodes[issuance.node].is_older
             && self.conditions.largest_clock_error_ms() <= DAY_MS;
         let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
         // Only a renewal that knew of a revocation escapes it.
@@ -295,9 +299,18 @@ impl Model {
                 *reach == Reach::Renewal && may_have_known && self.revokes(*event, *reach, credential, at).is_none()
             })
         };
+        // The cutoff of a later event includes earlier ones, and can arrive before them.
+        let may_be_included = |revocation: usize| {
+            revocations.clone().any(|(event, _)| {
+                get(&issuance.seen, *event) != Received::No
+                    && get(&self.events[*event].seen, revocation) != Received::No
+            })
+        };
         for (event, reach) in revocations.clone() {
             match self.revokes(*event, *reach, credential, at) {
-                Some(true) if !may_be_renewed(*event) => return Verdict::MustReject(Reason::RevokedBy(*event)),
+                Some(true) if !may_be_renewed(*event) && !may_be_included(*event) => {
+                    return Verdict::MustReject(Reason::RevokedBy(*event));
+                }
                 Some(false) => {}
                 _ => is_certain = false,
             }

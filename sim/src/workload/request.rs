@@ -61,6 +61,13 @@ impl Client {
         self.amend(|terms| terms.conditions.push((condition, what.into())));
     }
 
+    /// Withdraws what the latest request declared about a scope, because its response shows that it did not apply.
+    pub fn left_unchanged(&self, scope: &Scope) {
+        if let Some(revocations) = self.workload.model().revocations.get_mut(scope) {
+            revocations.retain(|(event, _)| *event != self.event.get());
+        }
+    }
+
     fn amend(&self, change: impl FnOnce(&mut Terms)) {
         let mut model = self.workload.model();
         let latest = model.unchecked.iter_mut().rfind(|exchange| exchange.event == self.event.get());

@@ -7,7 +7,7 @@ use super::links::LINK;
 use super::*;
 
 /// How long the mail server defers messages, and the time until a node has tried each of them again.
-const OUTAGE_MS: u64 = 8_000;
+const OUTAGE_MS: u64 = 12_000;
 const RETRY_MS: u64 = 61_000;
 
 pub(super) const OPERATIONS: &[Operation] = &[

@@ -223,7 +223,9 @@ async fn sign_in_to_app(cx: &Client) -> Outcome {
     let request = cx.with(&grant.session).needs(exists(app) & may_use(user, app, grant.session.is_mfa()));
     let (url, is_asked) =
         request.renews(consent.clone()).even_if_refused().send(authorize(cx, &grant.session, &query)).await?;
-    if is_asked && app == WIKI {
+    if !is_asked {
+        cx.left_unchanged(&consent);
+    } else if app == WIKI {
         cx.issue(CONSENT.of(user, &query).for_app(app, false).ends_with([consent]));
     }
     let code = grant.credential(&CODE, &parameter(&url, "code").unwrap_or_default());

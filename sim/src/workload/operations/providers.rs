@@ -1,6 +1,6 @@
 //! Users sign in through an upstream provider and a directory, which this module simulates. Both sometimes fail.
 
-use symbolon_core::ask::{Attested, Call};
+use symbolon_core::ask::{Call, Inquiry};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckUser};
 use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
@@ -106,10 +106,13 @@ async fn recheck(cx: &Client) -> Outcome {
             recheck.receive(&view, cx.now().wall, state.answer_survey(&subjects));
         }
         let Some(user) = recheck.finish(0).users.pop() else { return Ok(false) };
-        Ok(cx.ask(RecheckUser { user, answer: Attested::Nobody }).await? == symbolon_core::login::Rechecked::Revoked)
+        Ok(cx.ask(RecheckUser { user, answer: state.attest(&Inquiry::Person { subject: EMPLOYEE.into() }) }).await?
+            == symbolon_core::login::Rechecked::Revoked)
     };
     if state != EmployeeLocked {
-        return cx.request().send(send).await.map(drop);
+        // An account that is already known to be locked may be revoked again.
+        let ended = (cx.expects(is_locked(EMPLOYEE)) != Some(false)).then(|| sessions(EMPLOYEE));
+        return cx.request().may_revoke(ended).send(send).await.map(drop);
     }
     let request = cx.request().changes(is_locked(EMPLOYEE), true).revokes(signed_out(EMPLOYEE));
     request.send(async { send.await?.then_some(()).ok_or(Stop::Inconclusive("no user is signed out".into())) }).await

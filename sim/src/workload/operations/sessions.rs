@@ -155,8 +155,8 @@ impl Client {
                 "auth_time is renewed without any proof from the user",
             );
         }
-        let is_fresh = UNKNOWN & Condition::from(browser.is_present || is_mfa);
-        self.issue(FRESHNESS.of(user, cookie).needs(is_fresh).lasts(5 * MINUTE_S));
+        let fresh_s = if browser.is_present || is_mfa { 5 * MINUTE_S } else { 0 };
+        self.issue(FRESHNESS.of(user, cookie).needs(UNKNOWN).lasts(fresh_s));
         session
     }
 }
@@ -195,7 +195,10 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
             second_step(cx, user, &ticket).await?
         }
     };
-    if cx.once_in(4)
+    // The cutoff of an older member expires before this cookie.
+    let has_marks = !cx.workload.model().has_older_member();
+    if has_marks
+        && cx.once_in(4)
         && let Some(cookie) = cx.request().send(cx.ask(RememberBrowser { user: user.into() })).await?
     {
         cx.issue(KNOWN_BROWSER.of(user, cookie).ends_with([cluster(), sessions(user)]).needs(UNKNOWN));

@@ -86,7 +86,7 @@ async fn delete(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let route = api(format!("DELETE users/{user}"), Value::Null).or_page(format!("people/{user}/delete"));
     let request = admin.request().changes(exists(user), false).sets(is_disabled(user), false).resets_user(user, &[]);
-    let request = request.revokes(signed_out(user)).revokes([account(user)]).replaces([identity(user)]);
+    let request = request.revokes(signed_out(user)).replaces([identity(user), account(user)]);
     request.send(admin.change(DeleteUser { name: user.into() }, route)).await
 }
 
