@@ -28,7 +28,6 @@ mod ldap;
 mod mcp;
 mod member;
 mod names;
-mod pending;
 mod policies;
 mod readiness;
 mod saml;
@@ -42,7 +41,6 @@ use crate::worlds::core_mode::Planted;
 
 pub use catalogue::CATALOGUE;
 pub use member::{CatalogueEntry, Directed, Noticed};
-pub(crate) use pending::PENDING;
 
 /// The error message of builds that cannot plant bugs in the core.
 pub const NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \

@@ -124,6 +124,8 @@ pub(super) struct Model {
     pub version: u64,
     pub serial: u64,
     pub is_started: bool,
+    /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
+    has_renewals: bool,
 }
 
 fn get(received: &[Received], event: usize) -> Received {
@@ -238,6 +240,12 @@ impl Model {
                 view
             }
             Observation::Published { before, after, .. } => {
+                let is_renewed = |(expiry, id, value): (Wall, &EntryId, _)| {
+                    id.kind == EntryKind::CUTOFF
+                        && before.entries.get(id) == Some(value)
+                        && before.entries.expiry(id).is_some_and(|former| former.0 + DAY_MS < expiry.0)
+                };
+                self.has_renewals |= after.entries.iter().any(is_renewed);
                 let state =
                     |view: &View| (view.is_caught_up, Vec::from_iter(view.readiness.reasons.iter().map(|it| it.0)));
                 self.nodes[node].epoch += u64::from(state(before) != state(after));
@@ -263,7 +271,7 @@ impl Model {
         // After 30 days, a partitioned member may have retired a key that is still in use.
         let may_retire =
             self.nodes.len() > 1 && self.conditions.calendar_ms(at_ms) > self.conditions.calendar_ms(0) + CUTOFF_MS;
-        let has_keys = has_keys[event] && !may_retire || footprint.has_keys_at(view);
+        let has_keys = footprint.has_keys_at(view, has_keys[event] && !may_retire);
         if received[event] != Received::Yes
             && let latest @ (Received::Maybe | Received::Yes) = footprint.received_by(view, is_gone)
         {
@@ -329,12 +337,18 @@ impl Model {
         let (revocation, issuance) = (&self.events[event], &self.events[credential.event]);
         let (was_known, is_known) = (get(&issuance.seen, event), get(&at.received, event));
         let is_earlier = event == credential.event || was_known == Received::Yes;
-        if revocation.status == Status::NoEffect || is_earlier || is_known == Received::No {
+        if revocation.status == Status::NoEffect || is_known == Received::No {
             return Some(false);
+        }
+        if is_earlier {
+            return (!self.has_renewals || issuance.calendar_ms + MARGIN_MS < revocation.calendar_ms + CUTOFF_MS)
+                .then_some(false);
         }
         let is_observed = get(&revocation.seen, credential.event) == Received::Yes;
         // Only running nodes renew a cutoff, or make it permanent in place of an older member.
-        let has_mark = credential.lifetime_s.end * 1000 > CUTOFF_MS && !self.nodes[revocation.node].is_older;
+        let has_mark = credential.expires_with.is_none()
+            && credential.lifetime_s.end * 1000 > CUTOFF_MS
+            && !self.nodes[revocation.node].is_older;
         let may_have_lapsed = !has_mark
             && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + MARGIN_MS
                 > revocation.calendar_ms + CUTOFF_MS

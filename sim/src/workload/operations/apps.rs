@@ -62,7 +62,7 @@ pub(super) async fn add(admin: &Admin<'_>, app: &'static str) -> Outcome {
     if ![PHONE, PORTAL, PAYROLL].contains(&app) {
         body["client_secret"] = json!(SECRET);
     }
-    if admin.cx.workload.model().has_older_member() {
+    if admin.cx.has_older_member() {
         body.as_object_mut().map(|fields| fields.remove("keycloak_realm"));
     }
     let route = api("POST clients", body.clone());

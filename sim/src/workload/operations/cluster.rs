@@ -81,7 +81,7 @@ async fn invite_node(cx: &Client) -> Outcome {
     let invitation = invitation.ok_or_else(|| Stop::Malformed("the invitation cannot be read".into()))?;
     let credential = NODE_INVITATION.of("", invitation.id(&cx.snapshot().crypto)).with((invitation, cx.node));
     // An invitation from an older member does not depend on its creator.
-    if !cx.workload.model().has_older_member() {
+    if !cx.has_older_member() {
         cx.issue(credential.ends_with([database()]).ends_with(admin.delegation()).lasts(HOUR_S));
     }
     Ok(())

@@ -132,7 +132,12 @@ async fn use_passkey(cx: &Client) -> Outcome {
 async fn reset(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let route = api(format!("DELETE users/{user}/factors"), Value::Null).or_page(format!("people/{user}/factors"));
-    let request = admin.request().sets(has_factor(user), false).revokes(signed_out(user)).revokes([factors(user)]);
+    // An older member's reset does not cover concurrent changes of the factors.
+    let request = admin.request().revokes(signed_out(user));
+    let request = match cx.has_older_member() {
+        true => request.sets(has_factor(user), None).may_revoke([factors(user)]),
+        false => request.sets(has_factor(user), false).revokes([factors(user)]),
+    };
     request.send(admin.change(ResetFactors { name: user.into() }, route)).await
 }
 

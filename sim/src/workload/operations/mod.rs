@@ -149,7 +149,7 @@ async fn populate(cx: &Client) -> Outcome {
     }
     if cx.expects(suspends_app_passwords()) != Some(true)
         && cx.expects(staff_policy()) == Some(false)
-        && !cx.workload.model().has_older_member()
+        && !cx.has_older_member()
     {
         tolerate(
             factors::save_policies(&admin, json!({ "suspend_app_passwords": true }), suspends_app_passwords(), true)

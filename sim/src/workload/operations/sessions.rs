@@ -196,7 +196,7 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
         }
     };
     // The cutoff of an older member expires before this cookie.
-    let has_marks = !cx.workload.model().has_older_member();
+    let has_marks = !cx.has_older_member();
     if has_marks
         && cx.once_in(4)
         && let Some(cookie) = cx.request().send(cx.ask(RememberBrowser { user: user.into() })).await?
