@@ -120,8 +120,7 @@ impl symbolon_engine::World for Simulation {
         }
     }
 
-    /// In turmoil mode a plan has many more callers. In both worlds, seeds that end in 5 draw errands instead of
-    /// a storm.
+    /// The last digits of the seed select the family of the plan; see `docs/internals/simulation.md`.
     fn draw(&self, seed: u64) -> Plan {
         let plan = match self.world {
             _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7 | 9) => draw_mixed(seed, self.world == World::Whole),

@@ -18,7 +18,7 @@ use symbolon_core::testkit::ISSUER;
 use symbolon_core::time::Now;
 
 use super::credential::{Condition, Credential, CredentialType};
-use super::model::Verdict;
+use super::model::{Reason, Verdict};
 use super::{APPS, CALLERS, USERS, Workload};
 use crate::plan::KeyedRng;
 use crate::plan::verb::{Describe, Perform};
@@ -70,26 +70,22 @@ pub(super) struct Client {
 }
 
 /// An error of the core, which the node would turn into a refusal or a 503.
-pub(super) trait Fault: fmt::Debug {
-    fn is_unavailable(&self) -> bool;
-
-    fn stop(&self) -> Stop {
-        let text = format!("{self:?}");
-        if self.is_unavailable() { Stop::Unavailable(text) } else { Stop::Refused(text) }
-    }
+pub(super) trait Fault {
+    fn stop(&self) -> Stop;
 }
 
 macro_rules! faults {
-    ($($fault:ty: $unavailable:pat $(if $guard:expr)?,)*) => {$(
+    ($format:literal, $($fault:ty: $unavailable:pat $(if $guard:expr)?,)*) => {$(
         impl Fault for $fault {
-            fn is_unavailable(&self) -> bool {
-                matches!(self, $unavailable $(if $guard)?)
+            fn stop(&self) -> Stop {
+                let text = format!($format, self);
+                if matches!(self, $unavailable $(if $guard)?) { Stop::Unavailable(text) } else { Stop::Refused(text) }
             }
         }
     )*};
 }
 
-faults! {
+faults! { "{}",
     Refusal: Self::Unavailable,
     LoginFault: Self::NotReady,
     SessionFault: Self::NotYet,
@@ -100,9 +96,12 @@ faults! {
     ApiTokenFault: Self::NotReady,
     UpstreamFault: Self::NotReady,
     KerberosFault: Self::NotReady,
+    OAuthError: Self { status: 503, .. },
+}
+
+faults! { "{:?}",
     BearerError: Self::NotYet,
     CheckResult: Self::Unavailable,
-    OAuthError: Self { status: 503, .. },
     DeviceFault: _ if false,
     LdapResult: result if *result == LdapResult::UNAVAILABLE,
     BindFault: fault if fault.result() == LdapResult::UNAVAILABLE,
@@ -250,10 +249,17 @@ impl Client {
         model.evaluate(&condition, &model.standpoint(self.node, self.now()))
     }
 
-    /// Any matching credential, valid or not. The choice is stable when shrinking removes other candidates.
+    /// Any matching credential: a valid one, one from the latest revocation, or an arbitrary one. The choice is stable
+    /// when shrinking removes other candidates.
     pub fn any(&self, matches: impl Fn(&Credential) -> bool) -> Outcome<Arc<Credential>> {
         let (rng, model) = (KeyedRng::of(self.below(1 << 30) as u64, 0), self.workload.model());
-        let rank = |it: &&Arc<Credential>| rng.at(it.rank).word();
+        let at = model.standpoint(self.node, self.now());
+        let priority = |credential: &Credential| match (rng.below(5), model.verdict(credential, &at)) {
+            (0 | 1, Verdict::MustAccept) => 1,
+            (2 | 3, Verdict::MustReject(Reason::RevokedBy(event))) => 1 + event,
+            _ => 0,
+        };
+        let rank = |it: &&Arc<Credential>| (priority(it), rng.at(it.rank).word());
         let found = model.credentials.iter().filter(|credential| matches(credential)).max_by_key(rank);
         found.cloned().ok_or_else(|| Stop::Skipped("no such credential".to_owned()))
     }

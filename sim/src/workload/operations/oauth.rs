@@ -218,11 +218,12 @@ async fn sign_in_to_app(cx: &Client) -> Outcome {
     let resource = if app == TOOLS { format!("&resource={MCP_URL}") } else { String::new() };
     let pkce = format!("code_challenge={}&code_challenge_method=S256", challenge(VERIFIER));
     let query = format!("client_id={client}&redirect_uri={back}&response_type=code&scope={scope}&{pkce}{resource}");
+    let prompted = format!("{query}{}", cx.one_of(&["", "&prompt=consent"]));
     // A new consent replaces the stored one, even if the request fails afterwards.
     let consent = Scope(format!("the consent of {user} for {app}"));
     let request = cx.with(&grant.session).needs(exists(app) & may_use(user, app, grant.session.is_mfa()));
     let (url, is_asked) =
-        request.renews(consent.clone()).even_if_refused().send(authorize(cx, &grant.session, &query)).await?;
+        request.renews(consent.clone()).even_if_refused().send(authorize(cx, &grant.session, &prompted)).await?;
     if !is_asked {
         cx.left_unchanged(&consent);
     } else if app == WIKI {
