@@ -182,6 +182,8 @@ fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
     let mut report = CoverageReport::new(true);
     (0..GATE_CORE_SEEDS).for_each(|seed| report.add(&core_mode::run(&World::Quick.with(None).draw(seed))));
     assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
+    let total: u64 = report.verdicts.values().sum();
+    assert!(report.verdicts["either"] * 3 <= total, "too few definite verdicts: {:?}", report.verdicts);
     for (name, steps) in operations().into_iter().chain(scripts()) {
         let text = format!("{HEALTHY}\nstep = [{steps}]");
         let plan = Plan { forgiving: true, ..Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}")) };

@@ -148,7 +148,7 @@ fn every_verb_of_the_language_is_read_and_written_back() {
     let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n[[step]]\non = \"n3\"\ndo = { leave = true }\n";
     let errand = "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n";
     let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{errand}{clone}")).unwrap();
-    assert_eq!(plan.acts.len(), Verb::KEYS.len(), "each verb once");
+    assert_eq!(plan.acts.len() + 1, Verb::KEYS.len(), "each verb once, except `perform`, which excludes `operation`");
     let written = plan.to_toml();
     for verb in VERBS {
         assert!(written.contains(&format!("do = {{ {verb} }}\n")), "{verb:?} is not in {written}");
