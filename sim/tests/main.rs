@@ -15,7 +15,6 @@ mod live_crash;
 mod live_push_lost;
 mod live_scenarios;
 mod liveness;
-mod mixed_workload;
 mod nightly;
 mod page;
 mod plan_language;

@@ -7,17 +7,15 @@ use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use super::{
     api_tokens, app_passwords, configuration, forward_auth, imported_hashes, imported_identities, imports,
-    invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings, storage,
+    invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings,
 };
-use crate::worlds::core_mode::Planted::{self, Core};
+use crate::worlds::quick::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
     GENERAL,
-    super::workload::BUGS,
     settings::BUGS,
     configuration::BUGS,
     forward_auth::BUGS,
-    super::grants_and_recovery::BUGS,
     policies::BUGS,
     api_tokens::BUGS,
     app_passwords::BUGS,
@@ -30,9 +28,7 @@ const PARTS: &[&[CatalogueEntry]] = &[
     invitations::BUGS,
     imported_identities::BUGS,
     imports::BUGS,
-    super::readiness::BUGS,
     saml::BUGS,
-    storage::BUGS,
 ];
 
 /// All planted bugs.
