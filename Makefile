@@ -114,6 +114,10 @@ sim: tools ## run many seeds: make sim SEEDS=0..1000 [WORLD=] [JOBS=] [SHARD=1/4
 	$(BUILD)
 	$(SIM) $(if $(SEEDS),fuzz --seeds $(SEEDS) $(FLEET),$(or $(ARGS),--help))
 
+.PHONY: coverage
+coverage: tools ## report the lines, routes and pairs of operation and fault that seeds reach: make coverage [SEEDS=0..1000] [TURMOIL_SEEDS=0..100]
+	@CARGO='$(CARGO)' .ci/coverage $(or $(SEEDS),0..1000) $(or $(TURMOIL_SEEDS),0..100)
+
 .PHONY: fuzz
 fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEEP=1]; TIME is in seconds per target
 	@KEEP='$(call on,$(KEEP))' .ci/fuzz $(or $(TIME),60) $(TARGETS)

@@ -337,6 +337,18 @@ pub enum Mutant {
     TrustedBrowserRenewsAuthTime,
     RowDamageUnrecognized,
     SilentAddressBlocksHost,
+    SqliteKeepsFirstEntry,
+    RowChecksumIgnored,
+    MailNotRetried,
+    // Combinations of features and faults.
+    WithdrawnKeyRefreshes,
+    ConfirmedWithoutRevocations,
+    SpentCodeNotRevoked,
+    SiteCheckWhileStale,
+    SamlEchoesContext,
+    ConsentComparesClocks,
+    StaleNodeMailsLinks,
+    ExpiredCutoffReturns,
 }
 
 #[cfg(not(feature = "mutants"))]

@@ -48,6 +48,7 @@ mod directory_recheck;
 mod exchange;
 mod factors;
 mod fields;
+mod file_damage;
 mod file_modes;
 mod first_start;
 mod foreign_jwt;

@@ -1,4 +1,4 @@
-//! Damage that SQLite does not report as corruption is recognized too. `sim/tests/mutants.rs` includes this file.
+//! Damage that SQLite does not report as corruption is recognized too.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ fn insert_unchecked(path: &Path, table: &str, row: &str) {
 }
 
 #[tokio::test]
-pub async fn a_value_of_the_wrong_type_is_damage_at_startup_and_in_the_background() {
+async fn a_value_of_the_wrong_type_is_damage_at_startup_and_in_the_background() {
     let crypto = provider::production();
     let auditor = Auditor::new(crypto.clone(), IdentityKeys::generate(&crypto));
     let rows =

@@ -118,6 +118,19 @@ async fn many_writes_share_few_syncs_and_are_reported_in_order() {
     assert!(groups < WRITES / 4, "{groups} transactions for {WRITES} writes");
 }
 
+#[tokio::test]
+async fn a_commit_waits_for_the_write_lock_of_another_program() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("symbolon.db");
+    let mut store = open(&path).expect("a fresh store");
+    let other = rusqlite::Connection::open(&path).expect("a database");
+    other.execute_batch("BEGIN IMMEDIATE").expect("the lock is free");
+    store.store.commit(WriteId(1), vec![put(Table::Cells, b"k", b"v")]);
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    drop(other);
+    written(&mut store, 1).await;
+}
+
 /// The files of an open store are what a killed process would leave.
 #[tokio::test]
 async fn a_killed_process_loses_nothing_that_was_reported() {

@@ -1,6 +1,9 @@
 //! Counts rare situations that a long run should reach now and then. It judges no run. A situation that is never
 //! reached shows that the random plans do not test it.
 
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 
@@ -22,7 +25,7 @@ macro_rules! coverage {
 }
 
 coverage! {
-    /// A node asked its peers for a key or a client that it did not know.
+    /// A node answered an introspection for a key or a client that it did not know, which requires asking its peers.
     PullOnMiss = "pull-on-miss",
     /// A node merged a full sync that changed something.
     FullSync = "full-sync",
@@ -82,6 +85,13 @@ coverage! {
     Alarm = "alarm-raised",
 }
 
+impl Situation {
+    /// The points that generated plans can reach. An alarm requires a hostile member, which only scenarios have.
+    pub fn of_seeds() -> impl Iterator<Item = Situation> {
+        Situation::ALL.iter().copied().filter(|point| *point != Situation::Alarm)
+    }
+}
+
 /// How often one run reached each situation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Coverage([u32; Situation::ALL.len()]);
@@ -96,6 +106,12 @@ impl Coverage {
     pub fn hit(&mut self, mark: Situation) {
         let times = &mut self.0[mark as usize];
         *times = times.saturating_add(1);
+    }
+
+    pub(crate) fn hit_if(&mut self, mark: Situation, is_reached: bool) {
+        if is_reached {
+            self.hit(mark);
+        }
     }
 
     pub fn times(&self, mark: Situation) -> u32 {
@@ -132,5 +148,27 @@ impl Coverage {
             Reject::Superseded => self.hit(Situation::FormerIncarnationRefused),
             _ => {}
         }
+    }
+}
+
+type Counters = BTreeMap<&'static str, BTreeMap<String, u64>>;
+
+/// Named counters in groups, such as one counter for each route. Clones share their counters.
+#[derive(Clone, Debug, Default)]
+pub struct Tally(Arc<Mutex<Counters>>);
+
+impl Tally {
+    /// Increments a counter.
+    pub fn add(&self, group: &'static str, name: &str) {
+        *self.lock().entry(group).or_default().entry(name.to_owned()).or_default() += 1;
+    }
+
+    /// The counters of a group, by name.
+    pub fn group(&self, group: &str) -> BTreeMap<String, u64> {
+        self.lock().get(group).cloned().unwrap_or_default()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Counters> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

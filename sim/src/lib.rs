@@ -8,7 +8,6 @@ pub mod bench;
 pub mod checks;
 pub mod cli;
 pub mod coverage;
-pub mod errands;
 mod guidance;
 pub mod history;
 pub mod hunt;
@@ -18,5 +17,10 @@ pub mod mutants;
 mod numbers;
 pub mod plan;
 pub mod report;
+pub mod scripts;
 pub mod simulation;
+pub mod workload;
 pub mod worlds;
+
+#[doc(hidden)]
+pub use scripts as errands;

@@ -12,9 +12,12 @@ use crate::coverage::Situation;
 use crate::guidance::{Probe, outline};
 use crate::mutants::CATALOGUE;
 use crate::plan::patterns::Origin;
-use crate::plan::{Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http};
-use crate::worlds::quick::{self, Planted};
-use crate::worlds::{Cannot, whole};
+use crate::plan::{
+    Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http, draw_mixed,
+    draw_recoveries,
+};
+use crate::worlds::core_mode::{self, Planted};
+use crate::worlds::{Cannot, turmoil_mode};
 
 /// Characters of a hash that are shown to people.
 const SHORT: usize = 12;
@@ -107,7 +110,7 @@ impl symbolon_engine::World for Simulation {
     }
 
     fn situations(&self) -> Vec<&'static str> {
-        Situation::ALL.iter().map(|situation| situation.name()).collect()
+        Situation::of_seeds().map(Situation::name).collect()
     }
 
     fn bound(&self) -> Bound {
@@ -117,32 +120,33 @@ impl symbolon_engine::World for Simulation {
         }
     }
 
-    /// In the whole world a plan has many more callers. In both worlds, seeds that end in 5 draw errands instead of
-    /// a storm.
+    /// The last digits of the seed select the family of the plan; see `docs/internals/simulation.md`.
     fn draw(&self, seed: u64) -> Plan {
         let plan = match self.world {
+            _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7 | 9) => draw_mixed(seed, self.world == World::Whole),
             World::Quick if seed % 10 == 5 => draw_everyday(seed),
             _ if seed % 20 == 13 => draw_codes(seed),
+            _ if seed % 100 == 48 => draw_recoveries(seed),
             World::Quick => draw(seed),
             World::Whole if seed % 10 == 5 => draw_everyday_http(seed),
             World::Whole => draw_busy(seed),
         };
-        Plan { origin: self.origin(), ..plan }
+        Plan { origin: self.origin(), sqlite: self.world == World::Whole && seed.count_ones() % 2 == 1, ..plan }
     }
 
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {
         let Cannot { line, problem } = match self.world {
-            World::Quick => quick::cannot(plan),
-            World::Whole => whole::cannot(plan),
+            World::Quick => core_mode::cannot(plan),
+            World::Whole => turmoil_mode::cannot(plan),
         }?;
         Some(format!("{file}:{line}: {problem}"))
     }
 
     fn run(&self, plan: &Plan, how: RunMode) -> symbolon_engine::Verdict {
         let (verdict, steps) = match self.world {
-            World::Quick => quick::play(plan, self.planted, how),
+            World::Quick => core_mode::play(plan, self.planted, how),
             World::Whole => {
-                let outcome = whole::play(plan, self.planted, how);
+                let outcome = turmoil_mode::play(plan, self.planted, how);
                 (outcome.verdict, outcome.steps)
             }
         };
@@ -151,8 +155,8 @@ impl symbolon_engine::World for Simulation {
 
     fn inspect(&self, plan: &Plan, reseed: Option<Reseed>) -> Inspection {
         let mut verdict = match self.world {
-            World::Quick => quick::inspect(plan, self.planted, reseed),
-            World::Whole => whole::inspect(plan, self.planted, reseed),
+            World::Quick => core_mode::inspect(plan, self.planted, reseed),
+            World::Whole => turmoil_mode::inspect(plan, self.planted, reseed),
         };
         let details = std::mem::take(&mut verdict.details);
         Inspection::new(engine_verdict(verdict, Vec::new()), details)
@@ -160,7 +164,7 @@ impl symbolon_engine::World for Simulation {
 
     fn explore(&self, plan: &Plan) -> Exploration {
         let probe = Probe::new(plan);
-        let run = if self.world == World::Quick { quick::run_with_check } else { whole::run_with_check };
+        let run = if self.world == World::Quick { core_mode::run_with_check } else { turmoil_mode::run_with_check };
         let verdict = run(plan, self.planted, "coverage", Box::new(probe.clone()));
         probe.finish(engine_verdict(verdict, Vec::new()))
     }
@@ -185,7 +189,7 @@ impl Simulation {
 }
 
 /// Converts the result of a run to the engine's type.
-fn engine_verdict(verdict: quick::Verdict, steps: Vec<Step>) -> symbolon_engine::Verdict {
+fn engine_verdict(verdict: core_mode::Verdict, steps: Vec<Step>) -> symbolon_engine::Verdict {
     let reached = Situation::ALL.iter().map(|situation| (situation.name(), verdict.coverage.times(*situation)));
     let counted = [(STEPS_TOTAL, verdict.steps.total), (STEPS_MISSING_TARGET, verdict.steps.missing_target)];
     symbolon_engine::Verdict {

@@ -8,7 +8,7 @@ use symbolon_core::replica::{IdentityKeys, Row, Table};
 use symbolon_sim::checks::{Checks, Moment, Observation};
 use symbolon_sim::model::Batch;
 use symbolon_sim::plan::Plan;
-use symbolon_sim::worlds::quick::crypto::{Source, crypto};
+use symbolon_sim::worlds::core_mode::crypto::{Source, crypto};
 
 /// The number of offsets at which a secret is placed: enough to cover several strides of the search for secrets.
 const PLACES: usize = 70;

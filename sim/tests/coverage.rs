@@ -1,12 +1,60 @@
 //! Tests that a fixed set of plans reaches every rare situation. A check that watches for trouble in a situation that
-//! is never reached checks nothing.
+//! is never reached checks nothing. Fixed seeds must also exercise every route, collection and credential kind.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use symbolon_engine::World as _;
 use symbolon_sim::coverage::{Coverage, Situation};
-use symbolon_sim::plan::{Plan, draw};
-use symbolon_sim::worlds::quick;
+use symbolon_sim::plan::{Plan, Verb, draw, draw_mixed};
+use symbolon_sim::report::CoverageReport;
+use symbolon_sim::scripts::Task;
+use symbolon_sim::simulation::World;
+use symbolon_sim::worlds::{core_mode, turmoil_mode};
+
+/// The gate runs the core seeds below this. In turmoil mode it runs each operation that seeds can generate on a healthy
+/// cluster, so that a change of the generator does not change which routes it reaches.
+const GATE_CORE_SEEDS: u64 = 100;
+const HEALTHY: &str = r#"story = "One operation runs on a healthy cluster."
+nodes = 2
+start = "acquainted"
+cluster-key = true
+sqlite = true"#;
+const SETUP: &str = r#"{ at = "500ms", on = "n1", do = { perform = "populate" } },
+{ at = "900ms", on = "n1", do = { perform = "service-token", app = "wiki" } },
+{ at = "900ms", on = "n1", do = { perform = "invite-node" } },"#;
+
+/// What the gate's seeds need not exercise, and why. Routes are written as `route PATH METHOD`. A final `*` matches any
+/// suffix.
+const EXEMPT: &[(&str, &str)] = &[
+    ("route /api/gossip/pod POST", "Kubernetes is not simulated"),
+    ("route /ca.pem GET", "simulated nodes have no TLS"),
+    ("route /ui/setup *", "simulated nodes start with a configuration"),
+    ("route /api/admin/members/found POST", "simulated clusters get their key before they start"),
+    ("route /api/admin/settings/adopt POST", "simulated nodes have no configuration file"),
+    ("route /ui/settings/directory POST", "the nodes' own configuration sets the directory"),
+    ("route /ui/settings/directory/remove POST", "the nodes' own configuration sets the directory"),
+    ("route /api/admin/nodes/seed POST", "peers are pinned through the driver"),
+    ("route /api/gossip/register-kem POST", "nodes have no Kerberos credentials for each other"),
+    ("route /api/admin/database/*", "no step sends recovery requests over HTTP"),
+    ("route /api/gossip/join POST", "membership steps reach it, and the gate's clusters are fixed"),
+    ("route /api/admin/members/leave POST", "membership steps reach it, and the gate's clusters are fixed"),
+    ("route /api/admin/members/statements POST", "membership steps reach it, and the gate's clusters are fixed"),
+    ("route /ui/nodes/{id}/expel GET", "membership changes use the API"),
+    ("route /ui/nodes/invit*", "membership changes use the API"),
+    ("route /api/admin/keys/cluster PUT", "an older name of /api/admin/keys/wrapping"),
+    ("route /ui/advanced/keys/*", "not covered: replacing and withdrawing keys in the console"),
+    ("route /ui/settings/policies POST", "policy changes use the API"),
+    ("route /ui/sign-in/expired GET", "its status is always 400"),
+    ("route /realms/{realm}/protocol/openid-connect/3p-cookies/*", "not covered: the frames of keycloak-js"),
+    ("route /realms/{realm}/protocol/openid-connect/login-status-*", "not covered: the frames of keycloak-js"),
+    ("route /.symbolon/logout POST", "not covered: confirming a sign-out that another site began"),
+    ("route /ui/upstream/{name}/tie POST", "not covered: linking a provider on the account page"),
+    ("route /ui/account/upstreams/remove POST", "not covered: unlinking a provider on the account page"),
+    ("route /api/admin/saml-certificates/{id}/compromised PUT", "not covered: compromised SAML certificates"),
+    ("collection saml_certificate_statuses", "not covered: compromised SAML certificates"),
+    ("collection file_policy_starts", "simulated nodes have no policy in their own configuration"),
+];
 
 /// Seeds to run: few, but enough for the situations that random plans often reach.
 const SEEDS: u64 = 60;
@@ -45,6 +93,7 @@ story = "A clock steps an hour back once an epoch has ended."
 nodes = 3
 until = "10s"
 [gossip]
+interval = "250ms"
 max-clock-drift = "10s"
 [[step]]
 at = "7s"
@@ -62,16 +111,17 @@ fn plan(name: &str) -> Plan {
     Plan::parse(name, &text).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Runs a plan, which must hold, and returns its coverage.
-fn coverage(name: &str, plan: &Plan) -> Coverage {
-    let verdict = quick::run(plan);
+/// Runs a plan, which must pass, and returns its coverage.
+fn coverage(name: &str, plan: &Plan, world: World) -> Coverage {
+    let verdict = if world == World::Quick { core_mode::run(plan) } else { turmoil_mode::run(plan).verdict };
     assert_eq!(verdict.failure, None, "{name}");
     verdict.coverage
 }
 
 #[test]
 fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
-    let all: Vec<Coverage> = (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &draw(seed))).collect();
+    let all: Vec<Coverage> =
+        (0..SEEDS).map(|seed| coverage(&format!("seed {seed}"), &draw(seed), World::Quick)).collect();
     let hits = |mark: Situation| all.iter().filter(|coverage| coverage.times(mark) > 0).count();
     let is_directed = |mark: &Situation| DIRECTED.iter().any(|(other, _)| other == mark);
     let never = Situation::ALL.iter().filter(|mark| hits(**mark) == 0 && !is_directed(mark));
@@ -81,9 +131,99 @@ fn random_seeds_reach_all_situations_without_a_plan_of_their_own() {
 
 #[test]
 fn plans_reach_the_situations_that_seeds_rarely_reach() {
-    let runs: BTreeMap<&str, Coverage> =
-        DIRECTED.iter().map(|(_, name)| (*name, coverage(name, &plan(name)))).collect();
-    let missed = DIRECTED.iter().filter(|(mark, name)| runs[name].times(*mark) == 0);
-    let missed: Vec<_> = missed.map(|(mark, name)| format!("{name} does not reach {}", mark.name())).collect();
+    let mut missed = Vec::new();
+    for world in [World::Quick, World::Whole] {
+        let unreached = DIRECTED.iter().filter(|(point, name)| coverage(name, &plan(name), world).times(*point) == 0);
+        missed.extend(
+            unreached.map(|(point, name)| format!("{name} misses {} in {} mode", point.name(), world.mode())),
+        );
+    }
     assert!(missed.is_empty(), "{}", missed.join("\n"));
+}
+
+fn is_procedure(name: &str) -> bool {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("src/workload/operations/procedures/{name}.txt")).exists()
+}
+
+/// The steps of a plan for each operation that seeds generate.
+fn operations() -> Vec<(String, String)> {
+    let mut all = BTreeMap::<String, BTreeSet<_>>::new();
+    for plan in (0..1000).map(|seed| draw_mixed(seed, true)) {
+        for step in plan.steps() {
+            let Verb::Perform(it) = &step.verb else { continue };
+            let arguments = format!("by = {:?}, user = {:?}, app = {:?}", it.by, it.user, it.app);
+            let is_usual = ["", "root"].contains(&it.by.as_str()) && !["desk", "jana"].contains(&it.user.as_str());
+            all.entry(it.name.clone()).or_default().extend(is_usual.then_some(arguments));
+        }
+    }
+    let steps = |(name, arguments): (String, BTreeSet<String>)| {
+        let mut steps = SETUP.to_owned();
+        let spread = arguments.iter().cycle().step_by(arguments.len().div_ceil(8).max(1));
+        for (variant, arguments) in spread.take(if is_procedure(&name) { 1 } else { 8 }).enumerate() {
+            let verb = format!("perform = {name:?}, variant = {variant}, {arguments}");
+            steps += &format!("{{ at = '{}ms', on = 'n1', do = {{ {verb} }} }},", 1000 + 100 * variant);
+        }
+        (name, steps)
+    };
+    all.into_iter().map(steps).collect()
+}
+
+/// The steps of a plan for each script that seeds generate. A script with more variants has a higher weight.
+fn scripts() -> impl Iterator<Item = (String, String)> {
+    Task::ALL.iter().filter(|(task, weight)| task.needs_http() && *weight > 0).map(|(task, weight)| {
+        let name = serde_json::json!(task).to_string();
+        let step = |variant| format!("{{ on = 'n1', do = {{ operation = {name}, variant = {variant} }} }},");
+        (name.clone(), (0..*weight).map(step).collect())
+    })
+}
+
+#[test]
+fn fixed_seeds_exercise_every_route_collection_and_credential_kind() {
+    let mut report = CoverageReport::new(true);
+    (0..GATE_CORE_SEEDS).for_each(|seed| report.add(&core_mode::run(&World::Quick.with(None).draw(seed))));
+    assert!(report.failed_seeds.is_empty(), "core seeds {:?} fail", report.failed_seeds);
+    let total: u64 = report.verdicts.values().sum();
+    assert!(report.verdicts["either"] * 3 <= total, "too few definite verdicts: {:?}", report.verdicts);
+    for (name, steps) in operations().into_iter().chain(scripts()) {
+        let text = format!("{HEALTHY}\nstep = [{steps}]");
+        let plan = Plan { forgiving: true, ..Plan::parse(&name, &text).unwrap_or_else(|error| panic!("{error}")) };
+        let verdict = turmoil_mode::run(&plan).verdict;
+        assert_eq!(verdict.failure, None, "{text}");
+        report.add(&verdict);
+        let results = Vec::from_iter(verdict.acts.iter().map(|act| &act.saw));
+        let has_succeeded = report.outcomes.contains_key(&format!("{name} succeeded"));
+        assert!(has_succeeded || !is_procedure(&name), "{name} does not complete: {results:?}");
+    }
+    let mut missed = Vec::new();
+    for (group, counts) in
+        [("route", report.routes), ("collection", report.collections), ("credential", report.credentials)]
+    {
+        let names = counts.iter().filter(|(_, count)| **count == 0);
+        missed.extend(names.map(|(name, _)| format!("{group} {}", name.rsplit(' ').collect::<Vec<_>>().join(" "))));
+    }
+    for (pattern, _) in EXEMPT {
+        missed.retain(|name| !pattern.strip_suffix('*').map_or(name == pattern, |prefix| name.starts_with(prefix)));
+    }
+    missed.sort();
+    assert!(missed.is_empty(), "add operations for these, or list them in EXEMPT:\n{}", missed.join("\n"));
+}
+
+#[test]
+fn a_report_counts_only_successful_requests_and_faults_in_force() {
+    let text = r#"story = "A sign-in fails during a cut, and a client is created after the cut."
+        nodes = 2
+        step = [
+            { at = "2s", on = "n1", do = { cut = "n2", for = "1s" } },
+            { on = "n1", refused = true, do = { login = "alice", password = "wrong" } },
+            { at = "8s", on = "n1", do = { create-client = "shop" } },
+            { do = { wait = "1s" } },
+            { on = "n1", do = { delete-client = "shop" } },
+            { on = "n1", refused = true, do = { rotate-secret = "shop" } },
+        ]"#;
+    let mut report = CoverageReport::new(true);
+    report.add(&turmoil_mode::run(&Plan::parse("report", text).unwrap()).verdict);
+    assert_eq!(report.routes["DELETE /api/admin/clients/{id}"], 1);
+    assert!(report.to_string().contains("only refused  POST /api/admin/clients/{id}/secret"), "{report}");
+    assert_eq!((report.collections["clients"], report.collections["passkeys"]), (1, 0));
+    assert_eq!((report.pairs["login"]["cut"], report.pairs["create-client"].len()), (1, 0));
 }

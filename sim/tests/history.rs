@@ -10,7 +10,7 @@ use symbolon_engine::report::timeline::{Detail, timeline};
 use symbolon_engine::report::words;
 use symbolon_sim::plan::{Plan, draw};
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick;
+use symbolon_sim::worlds::core_mode;
 
 /// One node is cut off when a client is deleted. The expectation fails, because the cut lasts longer than the node has
 /// time to learn of the deletion.
@@ -66,14 +66,14 @@ client = { id = "shop", is = "visible" }
 
 fn told(text: &str) -> History {
     let plan = Plan::parse("split.toml", text).expect("the plan is sound");
-    *quick::tell(&plan).history.expect("the history was asked for")
+    *core_mode::tell(&plan).history.expect("the history was asked for")
 }
 
 #[test]
 fn recording_changes_nothing() {
     for seed in 0..6 {
         let plan = draw(seed);
-        let (silent, told) = (quick::run(&plan), quick::tell(&plan));
+        let (silent, told) = (core_mode::run(&plan), core_mode::tell(&plan));
         assert_eq!(silent.trace, told.trace, "seed {seed}");
         assert!(silent.history.is_none());
     }
@@ -119,7 +119,7 @@ fn state_letters_are_equal_exactly_when_the_nodes_have_converged() {
 #[test]
 fn the_timeline_contains_no_random_ids() {
     for seed in 0..8 {
-        let history = quick::tell(&draw(seed)).history.expect("the history was asked for");
+        let history = core_mode::tell(&draw(seed)).history.expect("the history was asked for");
         let text = timeline(&history, Detail::All);
         let random =
             |word: &&str| word.len() >= 16 && word.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
@@ -167,7 +167,7 @@ fn causes_lead_back_to_the_steps_of_the_plan_and_no_further() {
 #[test]
 fn an_entry_has_few_causes_and_all_are_earlier() {
     for seed in 0..8 {
-        let history = quick::tell(&draw(seed)).history.expect("it was asked for");
+        let history = core_mode::tell(&draw(seed)).history.expect("it was asked for");
         let tracer = Tracer::new(&history);
         let counts = (0..history.entries.len()).map(|place| {
             let causes = tracer.causes(place);
@@ -263,4 +263,77 @@ fn a_failure_uses_the_names_of_the_plan() {
     assert!(what.starts_with("n3: ") || what.starts_with("n7: "), "{failure}");
     assert!(what.contains(" from n3") || what.contains(" from n7"), "{failure}");
     assert!(!what.contains("([") && what.split([' ', ':', ',', '.']).all(|word| word.len() < 20), "{failure}");
+}
+
+/// The sentences that report the failure of a plan.
+fn failure_report(plan: &str) -> String {
+    let history = told(&format!("story = 'The last expectation is false.'\nnodes = 2\n{plan}"));
+    let failure = words::entry(&history, history.failure().expect("the plan fails"));
+    story(&history).iter().fold(failure, |text, sentence| format!("{text}\n{}", sentence.text))
+}
+
+#[test]
+fn a_superseded_cutoff_counts_as_received() {
+    let report = failure_report(
+        r#"step = [
+            { at = "3s", on = "n1", do = { login = "alice", password = "alice123", as = "of user alice" } },
+            { at = "4s", do = { partition = [["n1"], ["n2"]], for = "1s" } },
+            { on = "n1", do = { end-sessions = "alice" } },
+            { on = "n1", do = { end-sessions = "alice" } },
+            { do = { wait = "10s" } },
+        ]
+        expect = [{ converged = true }, { on = "n2", session = { id = "of user alice", is = "alive" } }]"#,
+    );
+    assert!(report.contains("n1 replicates") && !report.contains("never receive"), "{report}");
+}
+
+#[test]
+fn a_change_is_attributed_to_the_peer_whose_message_was_merged() {
+    let mut attributed = 0;
+    for seed in 0..6 {
+        let history = core_mode::tell(&draw(seed)).history.expect("the history was requested");
+        for holding in history.items.iter().filter(|item| !item.is_record).flat_map(|item| &item.spread) {
+            let Some(sender) = holding.message.map(|message| history.messages[message].from) else { continue };
+            let entries = history.entries[holding.after..].iter().take_while(|entry| entry.at_ms == holding.at_ms);
+            let mut own = entries.filter(|entry| entry.node == Some(holding.node));
+            let is_merged = own.any(|entry| matches!(entry.kind, Kind::Merged { from, .. } if from == sender));
+            assert!(is_merged, "seed {seed}: {holding:?}");
+            attributed += 1;
+        }
+    }
+    assert!(attributed > 100, "{attributed}");
+}
+
+#[test]
+fn a_cell_id_is_not_replaced_in_ordinary_words() {
+    for name in ["gallery", "all"] {
+        let report = failure_report(&format!(
+            r#"step = [
+                {{ at = "3s", on = "n1", do = {{ end-everything = true }} }},
+                {{ on = "n1", do = {{ create-client = "{name}" }} }},
+            ]
+            expect = [{{ on = "n1", client = {{ id = "{name}", is = "gone" }} }}]"#
+        ));
+        assert!(report.contains(&format!("client {name} is gone")), "{report}");
+    }
+}
+
+#[test]
+fn a_divergence_names_the_differing_objects() {
+    let report = failure_report(
+        r#"step = [
+            { at = "3s", do = { partition = [["n1"], ["n2"]] } },
+            { on = "n1", do = { create-client = "shop" } },
+            { on = "n1", do = { end-sessions = "alice" } },
+        ]
+        expect = [{ converged = true }]"#,
+    );
+    assert!(report.contains("differ in the profile of client shop, the expiring entry for user alice"), "{report}");
+}
+
+#[test]
+fn only_the_full_timeline_shows_routine_key_exchange() {
+    let history = told(include_str!("../../scenarios/split-and-heal.toml"));
+    assert!(!timeline(&history, Detail::Usual).contains("is fetched"));
+    assert!(timeline(&history, Detail::All).contains("is fetched"));
 }

@@ -9,7 +9,7 @@ use symbolon_engine::{Inspection, Reseed, RunMode, World as _};
 use symbolon_sim::history::MAX_TEXT_CHARS;
 use symbolon_sim::plan::Plan;
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick::Planted;
+use symbolon_sim::worlds::core_mode::Planted;
 
 const MODES: [World; 2] = [World::Quick, World::Whole];
 

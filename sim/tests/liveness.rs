@@ -2,7 +2,7 @@
 //! reports a mutant of the node crate under the same fault.
 
 use symbolon_sim::plan::Plan;
-use symbolon_sim::worlds::whole::{run, run_planted};
+use symbolon_sim::worlds::turmoil_mode::{run, run_planted};
 
 const HEAD: &str = r#"
 story = "Callers check what nodes report about themselves."

@@ -1,11 +1,9 @@
 //! Tests of the planted bugs: a check notices each of them soon, a replay fails again in the same way, and plans
 //! shrink.
 
-// The simulated modes replace SQLite and sockets, so the node's own regression tests catch the mutants there.
+// The simulated modes replace sockets, so the node's own regression tests catch the mutants there.
 #[path = "../../core/tests/common/noticed.rs"]
 mod noticed;
-#[path = "../../node/tests/row_damage.rs"]
-mod row_damage;
 #[path = "../../node/tests/silent_address.rs"]
 mod silent_address;
 
@@ -20,8 +18,8 @@ use symbolon_sim::hunt::{Catch, hunt};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, Noticed};
 use symbolon_sim::plan::{Plan, What, draw};
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick::{Planted, run, run_planted};
-use symbolon_sim::worlds::whole;
+use symbolon_sim::worlds::core_mode::{Planted, run, run_planted};
+use symbolon_sim::worlds::turmoil_mode;
 
 /// The workspace root, for plans and pages.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
@@ -146,7 +144,7 @@ fn few_bugs_need_a_plan_and_it_is_the_one_on_disk() {
 fn a_forgotten_caller_is_noticed_in_the_whole_world() {
     let member =
         CATALOGUE.iter().find(|member| member.name == "caller-forgotten").expect("the bug is in the catalogue");
-    let failure = whole::run_planted(&World::Whole.with(None).draw(0), Some(member.planted)).verdict.failure;
+    let failure = turmoil_mode::run_planted(&World::Whole.with(None).draw(0), Some(member.planted)).verdict.failure;
     assert_eq!(failure.map(|failure| failure.check), Some("answers"));
 }
 
@@ -164,18 +162,14 @@ fn accepted_lies_are_noticed_in_the_whole_world() {
         let mut plan = Plan::parse(scenario, &text).expect("the text is a plan");
         // An expectation without a deadline may notice the bug before the invariant does.
         plan.acts.retain(|act| !matches!(&act.what, What::Expect(expect) if expect.within.is_none()));
-        let failure = whole::run_planted(&plan, Some(member.planted)).verdict.failure;
+        let failure = turmoil_mode::run_planted(&plan, Some(member.planted)).verdict.failure;
         assert_eq!(failure.map(|failure| failure.check), Some(check), "{bug}");
     }
 }
 
 #[test]
-fn mutants_in_real_storage_and_sockets_are_caught() {
-    use symbolon_core::mutants::Mutant::{RowDamageUnrecognized, SilentAddressBlocksHost};
+fn mutants_in_real_sockets_are_caught() {
+    use symbolon_core::mutants::Mutant::SilentAddressBlocksHost;
 
-    noticed::notices(
-        RowDamageUnrecognized,
-        row_damage::a_value_of_the_wrong_type_is_damage_at_startup_and_in_the_background,
-    );
     noticed::notices(SilentAddressBlocksHost, silent_address::silent_and_refusing_addresses_are_skipped);
 }

@@ -112,7 +112,7 @@ const VERBS: &[&str] = &[
     "lose-file = \"cluster\", restored = true",
     "backup = \"b\"",
     "restore-backup = \"b\"",
-    "restore = \"b\"",
+    "restore = \"b\", new-machine = true",
     "accept-database = true",
     "app-down = \"c\", for = \"1s\"",
     "invite-node = \"i\"",
@@ -123,6 +123,12 @@ const VERBS: &[&str] = &[
     "tear-disk = true",
     "step-clock = \"+1h\"",
     "freeze-clock = true",
+    "boot-clock = \"1970\"",
+    "skip-time = \"35d\", running = true",
+    "silence = \"host\"",
+    "slow-link = 16",
+    "fill-disk = true",
+    "resume-node = true, from = \"n2\"",
     "accept-clock = true",
     "replay = 3",
     "forge = \"noise\"",
@@ -139,10 +145,10 @@ fn every_verb_of_the_language_is_read_and_written_back() {
                 [[step]]\ndo = { login = \"alice\", password = \"p\", as = \"s\" }\n";
     let text: String = VERBS.iter().map(|verb| format!("[[step]]\ndo = {{ {verb} }}\n")).collect();
     let head = "story = \"s\"\nnodes = 4\nnewcomers = [\"n4\"]\nlink = \"required\"\nabsent = [\"n3\"]\nuninvited = [\"n3\"]\nheals = [\"n1\", \"n2\"]\n";
-    let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n";
+    let clone = "[[step]]\non = \"n3\"\ndo = { clone = \"n1\" }\n[[step]]\non = \"n3\"\ndo = { leave = true }\n";
     let errand = "[[step]]\non = \"n1\"\ndo = { operation = \"sign-in\" }\n";
     let plan = Plan::parse("p.toml", &format!("{head}{made}{text}{errand}{clone}")).unwrap();
-    assert_eq!(plan.acts.len(), Verb::KEYS.len(), "each verb once");
+    assert_eq!(plan.acts.len() + 1, Verb::KEYS.len(), "each verb once, except `perform`, which excludes `operation`");
     let written = plan.to_toml();
     for verb in VERBS {
         assert!(written.contains(&format!("do = {{ {verb} }}\n")), "{verb:?} is not in {written}");

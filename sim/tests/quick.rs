@@ -1,4 +1,4 @@
-//! Tests of the quick world: seeds pass all checks, runs repeat themselves, planted bugs are found, and plans shrink.
+//! Tests of core mode: seeds pass all checks, runs repeat themselves, planted bugs are found, and plans shrink.
 
 use std::cell::Cell;
 use std::process::Command;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use symbolon_engine::shrink::{Bound, Limit, shrink, shrink_with};
 use symbolon_sim::plan::{Plan, What, draw};
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick::{Planted, run, run_planted};
+use symbolon_sim::worlds::core_mode::{Planted, run, run_planted};
 
 /// Few enough seeds for a developer who waits. `symbolon-sim fuzz` runs more.
 const SEEDS: u64 = 25;

@@ -10,7 +10,7 @@ use symbolon_sim::history::recorded::{Incident, Recording, Window};
 use symbolon_sim::history::{History, Kind};
 use symbolon_sim::plan::{Plan, Verb};
 use symbolon_sim::worlds::live::{Cluster, Layout};
-use symbolon_sim::worlds::{quick, whole};
+use symbolon_sim::worlds::{core_mode, turmoil_mode};
 use tokio::time::sleep;
 
 use crate::common;
@@ -110,11 +110,11 @@ async fn a_crash_and_a_pause_of_real_nodes_become_the_same_outages_in_a_scenario
     let text = incident.scenario(Window::default(), None).text;
     let plan = Plan::parse("incident.toml", &text).expect("the scenario is valid");
     assert!(plan.steps().any(|step| matches!(step.verb, Verb::Kill(_)) && step.on.label() == "n3"), "{text}");
-    let verdict = quick::tell(&plan);
+    let verdict = core_mode::tell(&plan);
     assert!(verdict.failure.is_none(), "{text}");
     // Turmoil cannot run on a thread of this test's runtime.
     let copy = text.clone();
-    let passes = move || whole::run(&Plan::parse("", &copy).expect("it was parsed")).verdict.failure.is_none();
+    let passes = move || turmoil_mode::run(&Plan::parse("", &copy).expect("it was parsed")).verdict.failure.is_none();
     assert!(std::thread::spawn(passes).join().expect("the run does not panic"), "{text}");
     let simulated = outages(&verdict.history.expect("the run has a history"));
     let shift_ms = simulated[0].from_ms - recorded[0].from_ms.min(simulated[0].from_ms);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use symbolon_sim::history::Kind;
 use symbolon_sim::history::recorded::{Incident, Recording, Scenario, Window};
 use symbolon_sim::plan::{KeyedRng, Plan, Step, Verb};
-use symbolon_sim::worlds::{quick, whole};
+use symbolon_sim::worlds::{core_mode, turmoil_mode};
 
 use crate::recording_live::outages;
 
@@ -181,7 +181,7 @@ fn steps(plan: &Plan) -> Vec<String> {
 
 #[track_caller]
 fn assert_passes_in_core_mode(plan: &Plan) {
-    assert_eq!(quick::run(plan).failure.map(|failure| failure.what), None, "{}", plan.to_toml());
+    assert_eq!(core_mode::run(plan).failure.map(|failure| failure.what), None, "{}", plan.to_toml());
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn random_outages_are_the_same_in_the_recording_and_in_the_run() {
         let recordings = Recording::read_all(&files).expect("the files are recordings");
         let history = Incident::of(&recordings).history(Window::default());
         assert!(!history.entries.iter().any(|entry| matches!(entry.kind, Kind::Cut { .. } | Kind::Clock { .. })));
-        let verdict = quick::tell(&convert(&files, Window::default()).0);
+        let verdict = core_mode::tell(&convert(&files, Window::default()).0);
         assert!(verdict.failure.is_none(), "seed {seed}");
         let (recorded, simulated) = (outages(&history), outages(&verdict.history.expect("the run has a history")));
         assert_eq!((recorded.len(), simulated.len()), (2, 2), "{faults:?}");
@@ -291,7 +291,7 @@ fn every_convertible_change_succeeds_on_its_node_in_both_modes() {
     let creation = plan.steps().find(|step| step.verb.title().contains("app-1")).expect("it is converted");
     assert_eq!(deletion.at.zip(creation.at).map(|(late, early)| late.ms() - early.ms()), Some(3000));
     assert_eq!([creation.on.label(), deletion.on.label()], ["n2", "n2"]);
-    for verdict in [quick::run(&plan), whole::run(&plan).verdict] {
+    for verdict in [core_mode::run(&plan), turmoil_mode::run(&plan).verdict] {
         assert_eq!(verdict.failure.map(|failure| failure.what), None);
         for done in verdict.acts {
             assert_eq!(done.saw.as_deref(), Ok(""), "line {} of\n{}", plan.acts[done.act].line, scenario.text);

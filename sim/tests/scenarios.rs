@@ -1,4 +1,4 @@
-//! Tests that every scenario of the project passes in the quick world and in the whole one, and that its timeline is
+//! Tests that every scenario of the project passes in core mode and in the whole one, and that its timeline is
 //! the one that was reviewed.
 
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use symbolon_engine::history::History;
 use symbolon_engine::report::timeline::{Detail, timeline};
 use symbolon_sim::checks::Failure;
 use symbolon_sim::plan::{Link, Plan, Verb, What};
-use symbolon_sim::worlds::{quick, whole};
+use symbolon_sim::worlds::{core_mode, turmoil_mode};
 
 /// The legend that explains a timeline to its reader.
 const LEGEND: &str = "Nodes with the same letter have the same state. A dot means that the node is down.";
@@ -30,7 +30,7 @@ fn stem(file: &Path) -> String {
 
 /// All scenarios, except those that need another world.
 fn scenarios() -> Vec<(String, Plan)> {
-    read().filter(|(_, plan)| quick::cannot(plan).is_none()).collect()
+    read().filter(|(_, plan)| core_mode::cannot(plan).is_none()).collect()
 }
 
 fn read() -> impl Iterator<Item = (String, Plan)> {
@@ -53,31 +53,32 @@ fn failures(scenarios: &[(String, Plan)], run: impl Fn(&Plan) -> Option<Failure>
 fn every_scenario_holds_in_the_quick_world() {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 20, "{} scenarios", scenarios.len());
-    let failures = failures(&scenarios, |plan| quick::run(plan).failure);
+    let failures = failures(&scenarios, |plan| core_mode::run(plan).failure);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
 fn every_scenario_holds_in_the_whole_world() {
     let mut scenarios = scenarios();
-    let left_out: Vec<_> = scenarios.iter().filter_map(|(name, plan)| Some((name, whole::cannot(plan)?))).collect();
+    let left_out: Vec<_> =
+        scenarios.iter().filter_map(|(name, plan)| Some((name, turmoil_mode::cannot(plan)?))).collect();
     assert!(left_out.is_empty(), "{left_out:?}");
     // The snapshot test runs the others.
     scenarios.retain(|(_, plan)| !has_turmoil_snapshot(plan));
     let others = scenarios.split_off(scenarios.len() / 2);
-    let run = |scenarios: Vec<_>| move || failures(&scenarios, |plan| whole::run(plan).verdict.failure);
+    let run = |scenarios: Vec<_>| move || failures(&scenarios, |plan| turmoil_mode::run(plan).verdict.failure);
     let other = std::thread::spawn(run(others));
     let mut failures = run(scenarios)();
     failures.extend(other.join().expect("what fails is a verdict, not a panic"));
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-/// Scenarios of the replica link run in the whole world only, because the quick world has no port for links.
+/// Scenarios of the replica link run in turmoil mode only, because core mode has no port for links.
 #[test]
 fn every_scenario_of_the_replica_link_holds() {
     let scenarios: Vec<_> = read().filter(|(_, plan)| plan.link != Link::None).collect();
-    assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| quick::cannot(plan).is_some()));
-    let failures = failures(&scenarios, |plan| whole::run(plan).verdict.failure);
+    assert!(scenarios.len() >= 3 && scenarios.iter().all(|(_, plan)| core_mode::cannot(plan).is_some()));
+    let failures = failures(&scenarios, |plan| turmoil_mode::run(plan).verdict.failure);
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
@@ -101,7 +102,7 @@ fn assert_timeline(dir: &str, name: &str, plan: &Plan, history: &History) {
 #[test]
 fn every_timeline_is_the_one_that_was_reviewed() {
     for (name, plan) in scenarios() {
-        assert_timeline("snapshots", &name, &plan, &quick::tell(&plan).history.expect("it was asked for"));
+        assert_timeline("snapshots", &name, &plan, &core_mode::tell(&plan).history.expect("it was asked for"));
     }
 }
 
@@ -111,14 +112,14 @@ fn has_turmoil_snapshot(plan: &Plan) -> bool {
         What::Step(step) => matches!(step.verb, Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_)),
         What::Expect(expect) => expect.converged.is_some(),
     });
-    qualifies && plan.link == Link::None && whole::cannot(plan).is_none()
+    qualifies && plan.link == Link::None && turmoil_mode::cannot(plan).is_none()
 }
 
 #[test]
 fn partition_and_convergence_scenarios_pass_and_match_their_turmoil_snapshots() {
     let scenarios: Vec<_> = read().filter(|(_, plan)| has_turmoil_snapshot(plan)).collect();
     for (name, plan) in &scenarios {
-        let verdict = whole::play(plan, None, RunMode::WithHistory).verdict;
+        let verdict = turmoil_mode::play(plan, None, RunMode::WithHistory).verdict;
         assert_eq!(verdict.failure, None, "symbolon-sim replay scenarios/{name}.toml --world turmoil");
         assert_timeline("snapshots/turmoil", name, plan, &verdict.history.expect("it was asked for"));
     }
@@ -130,7 +131,7 @@ fn partition_and_convergence_scenarios_pass_and_match_their_turmoil_snapshots() 
 #[test]
 fn every_scenario_passes_with_other_seeds() {
     for seed in 101..103 {
-        let failures = failures(&scenarios(), |plan| quick::run(&Plan { seed, ..plan.clone() }).failure);
+        let failures = failures(&scenarios(), |plan| core_mode::run(&Plan { seed, ..plan.clone() }).failure);
         assert!(failures.is_empty(), "with --seed {seed}:\n{}", failures.join("\n"));
     }
 }
@@ -143,9 +144,9 @@ fn what_was_mended_stays_mended() {
     for file in plans {
         let text = std::fs::read_to_string(&file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        let (world, failure) = match quick::cannot(&plan) {
-            None => ("core", quick::run(&plan).failure),
-            Some(_) => ("turmoil", whole::run(&plan).verdict.failure),
+        let (world, failure) = match core_mode::cannot(&plan) {
+            None => ("core", core_mode::run(&plan).failure),
+            Some(_) => ("turmoil", turmoil_mode::run(&plan).verdict.failure),
         };
         assert_eq!(failure, None, "symbolon-sim replay scenarios/regressions/{}.toml --world {world}", stem(&file));
     }
@@ -162,7 +163,7 @@ fn what_is_open_is_known() {
     for (file, (name, check)) in plans.iter().zip(OPEN) {
         let text = std::fs::read_to_string(file).expect("it can be read");
         let plan = Plan::parse(&file.display().to_string(), &text).expect("it is a plan");
-        let failure = quick::run(&plan).failure.expect("it is open still: else move it to scenarios/regressions");
+        let failure = core_mode::run(&plan).failure.expect("it is open still: else move it to scenarios/regressions");
         assert_eq!(failure.check, check, "{name}");
     }
 }

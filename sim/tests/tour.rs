@@ -7,7 +7,7 @@ use symbolon_engine::report::story::story;
 use symbolon_engine::shrink::{Bound, shrink};
 use symbolon_sim::plan::{On, Plan, What};
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick;
+use symbolon_sim::worlds::core_mode;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const GONE_TOO_EARLY: &str = "scenarios/tour/gone-too-early.toml";
@@ -32,7 +32,7 @@ fn every_scenario_of_the_tour_is_tested_here() {
 
 #[test]
 fn a_client_cannot_be_gone_where_nobody_heard_of_its_deletion() {
-    let told = quick::tell(&read(GONE_TOO_EARLY));
+    let told = core_mode::tell(&read(GONE_TOO_EARLY));
     let failure = told.failure.expect("the scenario fails on purpose");
     assert_eq!(failure.check, "expectation");
     assert!(failure.what.contains("client shop is gone: n3: still present"), "{}", failure.what);
@@ -51,7 +51,7 @@ fn only_the_expectation_is_wrong() {
         panic!("the wrong promise comes last");
     };
     last.on = On::Many(vec!["n1".into(), "n2".into()]);
-    assert_eq!(quick::run(&plan).failure, None);
+    assert_eq!(core_mode::run(&plan).failure, None);
 }
 
 #[test]

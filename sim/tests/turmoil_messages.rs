@@ -3,7 +3,7 @@
 use symbolon_engine::RunMode;
 use symbolon_sim::history::{Fate, Kind, Loss, Message};
 use symbolon_sim::plan::{Link, Plan};
-use symbolon_sim::worlds::whole;
+use symbolon_sim::worlds::turmoil_mode;
 
 /// A client is created on n1 while a partition separates n2 from it, and n3 is down.
 const PLAN: &str = r#"
@@ -35,8 +35,8 @@ client = { id = "shop", is = "visible" }
 fn messages_are_lost_to_a_partition_and_a_crash_and_otherwise_arrive_after_they_are_sent() {
     for link in [Link::None, Link::Required] {
         let plan = Plan { link, ..Plan::parse("test.toml", PLAN).expect("the plan is valid") };
-        let outcome = whole::play(&plan, None, RunMode::WithHistory);
-        assert_eq!(outcome.verdict.trace, whole::run(&plan).verdict.trace, "{link:?}");
+        let outcome = turmoil_mode::play(&plan, None, RunMode::WithHistory);
+        assert_eq!(outcome.verdict.trace, turmoil_mode::run(&plan).verdict.trace, "{link:?}");
         assert_eq!(outcome.linked > 0, link != Link::None);
         let history = outcome.verdict.history.expect("the run records a history");
         let messages = &history.messages;

@@ -1,4 +1,4 @@
-//! The whole world: production nodes talk on a simulated network, and the same plan gives the same run, in any process.
+//! Turmoil mode: production nodes talk on a simulated network, and the same plan gives the same run, in any process.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -6,8 +6,8 @@ use std::sync::Arc;
 use symbolon_core::crypto::soft;
 use symbolon_engine::{Reseed, RunMode};
 use symbolon_sim::plan::{Link, Plan, Verb, What, draw, draw_busy, draw_busy_for, draw_orderly};
-use symbolon_sim::worlds::quick::{self, Planted};
-use symbolon_sim::worlds::whole::{self, Outcome, play, run, run_planted};
+use symbolon_sim::worlds::core_mode::{self, Planted};
+use symbolon_sim::worlds::turmoil_mode::{self, Outcome, play, run, run_planted};
 
 /// A plan in which one side of a partition registers a client, and the other side revokes a token after the partition.
 const CONVERSATION: &str = r#"
@@ -128,7 +128,7 @@ fn tell_traces() {
 fn another_process_gives_the_same_traces() {
     let tell = || {
         let mut command = Command::new(std::env::current_exe().expect("this is a program"));
-        let output = command.args(["--exact", "whole::tell_traces", "--nocapture"]).output().expect("it runs");
+        let output = command.args(["--exact", "turmoil_mode::tell_traces", "--nocapture"]).output().expect("it runs");
         let output = String::from_utf8(output.stdout).expect("it prints text");
         let line = output.lines().find(|line| line.starts_with("traces ")).expect("it prints the traces");
         line.to_owned()
@@ -211,7 +211,7 @@ fn a_plan_with_callers_is_read_as_it_was_written() {
 #[test]
 fn signatures_are_those_of_rust_crypto() {
     let random = Arc::new(soft::SeededRandom::new([7; 32]));
-    let (ours, theirs) = (whole::crypto(random.clone()).ecdsa, soft::crypto(random).ecdsa);
+    let (ours, theirs) = (turmoil_mode::crypto(random.clone()).ecdsa, soft::crypto(random).ecdsa);
     for at in 0..=255 {
         let scalar = *blake3::hash(&[at]).as_bytes();
         let (ours, theirs) = (ours.signing_key(&scalar), theirs.signing_key(&scalar));
@@ -239,7 +239,7 @@ fn quick_and_whole_end_alike() {
     let mut judged = 0;
     for seed in 0..4 {
         let plan = draw_orderly(seed);
-        let (verdict, quick) = quick::sense(&plan);
+        let (verdict, quick) = core_mode::sense(&plan);
         assert_eq!(verdict.failure, None, "seed {seed} in quick");
         let whole = run(&plan);
         assert_eq!(whole.verdict.failure, None, "seed {seed} in whole");
@@ -251,10 +251,10 @@ fn quick_and_whole_end_alike() {
 
 #[test]
 fn what_ends_otherwise_is_told() {
-    let mut seeds = (0..20).map(|seed| (draw_orderly(seed), quick::sense(&draw_orderly(seed)).1));
+    let mut seeds = (0..20).map(|seed| (draw_orderly(seed), core_mode::sense(&draw_orderly(seed)).1));
     let (mut plan, sense) =
         seeds.find(|(_, sense)| !sense.meaning.plain.is_empty()).expect("somebody defines a scope");
     plan.acts.retain(|act| !matches!(&act.what, What::Step(step) if matches!(step.verb, Verb::DefineScope(_) | Verb::RemoveScope(_))));
-    let difference = sense.difference(&quick::sense(&plan).1);
+    let difference = sense.difference(&core_mode::sense(&plan).1);
     assert!(difference.is_some_and(|difference| difference.starts_with("member ")));
 }

@@ -5,8 +5,8 @@ use symbolon_engine::{Failure, Plan as _, RunMode, World as _};
 use symbolon_sim::coverage::Situation;
 use symbolon_sim::plan::{Plan, Verb, draw, draw_busy};
 use symbolon_sim::simulation::World;
-use symbolon_sim::worlds::quick::{self, Planted, Verdict};
-use symbolon_sim::worlds::whole;
+use symbolon_sim::worlds::core_mode::{self, Planted, Verdict};
+use symbolon_sim::worlds::turmoil_mode;
 
 fn parse(text: &str) -> Plan {
     Plan::parse("plan.toml", text).unwrap_or_else(|error| panic!("{error}"))
@@ -20,8 +20,8 @@ fn percent_without_target(verdicts: impl Iterator<Item = Verdict>) -> u32 {
 
 #[test]
 fn at_most_15_percent_of_generated_steps_lack_a_target() {
-    let core = percent_without_target((0..20).map(|seed| quick::run(&draw(seed))));
-    let on_nodes = percent_without_target((0..2).map(|seed| whole::run(&draw_busy(seed)).verdict));
+    let core = percent_without_target((0..20).map(|seed| core_mode::run(&draw(seed))));
+    let on_nodes = percent_without_target((0..2).map(|seed| turmoil_mode::run(&draw_busy(seed)).verdict));
     assert!((1..=15).contains(&core) && on_nodes <= 15, "core mode: {core}%, turmoil mode: {on_nodes}%");
 }
 
@@ -72,7 +72,7 @@ fn token_requests(head: &str) -> Plan {
 
 #[test]
 fn pattern_chooses_mostly_existing_and_sometimes_deleted_matches() {
-    let verdict = quick::run(&token_requests("patterns = true"));
+    let verdict = core_mode::run(&token_requests("patterns = true"));
     let chosen = |name: &str| {
         verdict.plan.steps().filter(|step| matches!(&step.verb, Verb::Token(token) if token.client == name)).count()
     };
@@ -82,13 +82,13 @@ fn pattern_chooses_mostly_existing_and_sometimes_deleted_matches() {
 
 #[test]
 fn names_are_literal_unless_the_plan_enables_patterns() {
-    assert_eq!(quick::run(&token_requests("")).steps.missing_target, 100);
+    assert_eq!(core_mode::run(&token_requests("")).steps.missing_target, 100);
     assert!(Plan::parse("plan.toml", "story = \"s\"\nnodes = 1\npatterns = true").is_err());
 }
 
 /// Runs a plan in both modes, requires it to pass, and returns how often each run reached the situation.
 fn reached(plan: &Plan, situation: Situation) -> [u32; 2] {
-    [quick::run(plan), whole::run(plan).verdict].map(|verdict| {
+    [core_mode::run(plan), turmoil_mode::run(plan).verdict].map(|verdict| {
         assert_eq!(verdict.failure, None);
         verdict.coverage.times(situation)
     })

@@ -135,7 +135,8 @@ impl Peer {
         let view = local.view;
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
         let had_agreed = self.has_agreed;
-        let has_entries = self.compare_expiring(local, comparison);
+        let has_entries =
+            self.compare_expiring(local, comparison) || mutants::on(Mutant::ConfirmedWithoutRevocations);
         // A vector from before this boot cannot show that this node has caught up.
         self.has_agreed &= had_agreed || !comparison.is_outdated;
         // Equal record digests prove that the peer's record in our view is the one it had when it sent this message.

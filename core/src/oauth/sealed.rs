@@ -14,6 +14,7 @@ use crate::crypto::JwsAlgorithm;
 use crate::login::sealed as hidden;
 use crate::login::sealed::Hider;
 pub(super) use crate::login::sealed::UnsealFault;
+use crate::mutants::{self, Mutant};
 use crate::state::{DataKey, Signer, TokenKey};
 
 /// What a sealed value is for. A value of one purpose never opens for another.
@@ -171,7 +172,7 @@ impl UnsealCache {
         let key = view.token_keys.get(kid.as_str());
         let is_over = key.is_none_or(|key| is_retired(view, key.published.stage, on.now.wall));
         match key {
-            _ if view.key_is_withdrawn(kid) => Err(UnsealFault::Void),
+            _ if view.key_is_withdrawn(kid) && !mutants::on(Mutant::WithdrawnKeyRefreshes) => Err(UnsealFault::Void),
             _ if is_over && vouches(&value) => Ok(value),
             None => Err(UnsealFault::Missing(DataKey::TokenKey(kid.clone()))),
             Some(key) if !is_over && self.is_signed(on, purpose, key) => Ok(value),

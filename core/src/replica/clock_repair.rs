@@ -138,7 +138,7 @@ impl Replica {
 
     /// The end of the last epoch that is over by every clock within `max_clock_drift`. Nodes purge whole epochs, so
     /// that they all purge the same entries.
-    fn purge_horizon(&self) -> Wall {
+    pub(super) fn purge_horizon(&self) -> Wall {
         let over = self.clock.wall().before(self.max_drift() * 2);
         Wall(Epoch::of(over).start().0.saturating_sub(1))
     }

@@ -1,14 +1,20 @@
 //! Keeps each cutoff until every credential that it revokes has expired. [`CUTOFF_TTL`] after its write is too early if
 //! the clock was slow, or if a partitioned member continued to issue credentials.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::Replica;
 use crate::config::CUTOFF_TTL;
-use crate::crdt::{Entry, Hlc};
+use crate::crdt::{Entry, Hlc, NodeId};
+use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
 use crate::state::{EntryId, EntryKind, EntryValue, FIRST_FACTOR_AUTHOR, Names};
 use crate::time::Wall;
+
+fn all_cutoffs() -> RangeInclusive<EntryId> {
+    EntryId::new(EntryKind::CUTOFF, [0; 16])..=EntryId::new(EntryKind::CUTOFF, [0xff; 16])
+}
 
 impl Replica {
     /// Compensates for a clock that was slow by this much.
@@ -51,10 +57,22 @@ impl Replica {
             .unwrap_or(expiry)
     }
 
+    /// Purges the expired cutoffs that a peer has purged, before its changes are merged. The credentials that were issued
+    /// since do not list them, so they would be revoked here, and through a sweep or a later cutoff everywhere.
+    pub(super) fn purge_cutoffs_with(&mut self, peer: NodeId) {
+        let Some(mark) = self.gossip.peers.get(&peer).and_then(Peer::purge_mark) else { return };
+        let (mark, entries) = (mark.min(self.purge_horizon()), &self.journal.head().entries);
+        let is_due = mark > entries.mark() && entries.range(all_cutoffs()).any(|(_, expiry)| expiry <= mark);
+        let may_purge = !self.clock.is_doubtful() && !self.journal.has_failed();
+        if is_due && may_purge && !mutants::on(Mutant::ExpiredCutoffReturns) {
+            self.sweep_credentials();
+            self.journal.purge_entries(mark);
+        }
+    }
+
     fn extend_cutoffs(&mut self, new_expiry: impl Fn(Names, Wall) -> Option<Wall>) {
         let entries = self.journal.head().entries.clone();
-        let cutoffs = EntryId::new(EntryKind::CUTOFF, [0; 16])..=EntryId::new(EntryKind::CUTOFF, [0xff; 16]);
-        for (id, expiry) in entries.range(cutoffs) {
+        for (id, expiry) in entries.range(all_cutoffs()) {
             let Some(value) = entries.get(id) else { continue };
             if let Some(expiry) = Names::read(value).and_then(|names| new_expiry(names, expiry)) {
                 self.journal.add_entry(expiry, *id, value.clone(), true);

@@ -185,6 +185,7 @@ impl Replica {
             self.note(Fact::PutOff { from });
         }
         self.take_records(from, records);
+        self.purge_cutoffs_with(from);
         self.take_arrivals(from, heard.arrivals);
         if let Some(complete) = complete.flatten() {
             self.take_delta(from, complete)?;

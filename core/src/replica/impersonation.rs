@@ -51,13 +51,10 @@ impl Replica {
             return false;
         }
         let Some(key) = self.journal.head().roster.key() else { return false };
-        // A node signs statements even while its clock is wrong, so a date in the future proves nothing about the signer.
-        let latest = self.clock.wall().after(self.journal.head().config.gossip.max_clock_drift * 2);
         let is_foreign = |said: Statement| {
             // The signature is checked last, since it costs most.
             said.author == self.keys.gossip_key()
                 && self.is_since_start(said.made)
-                && said.made <= latest
                 && !self.journal.head().entries.contains(&EntryId::new(kind, id))
                 && said.is_signed(&self.crypto, key)
         };
@@ -79,6 +76,8 @@ impl Replica {
     /// process of this node cannot have signed anything then.
     fn is_since_start(&self, at: Wall) -> bool {
         let began = self.clock.wall().before(self.clock.tick().since(self.clock.woke()));
-        at > began.after(self.journal.head().config.gossip.max_clock_drift * 2) && !self.clock.is_doubtful()
+        let margin = self.max_drift() * 2;
+        // A time in the future proves nothing: the clock may have been set back since an earlier process signed it.
+        at > began.after(margin) && at <= self.clock.wall().after(margin) && !self.clock.is_doubtful()
     }
 }

@@ -98,6 +98,7 @@ impl Replica {
         };
         replica.begin_roster();
         replica.recover_secrets(&secrets);
+        replica.journal.publish_loaded_keys();
         replica
     }
 

@@ -199,7 +199,7 @@ impl Revocable for StoredToken<'_> {
             require.mark(Mark::ApiToken(self.id), &KnownWrites::default())?;
         }
         require.mark(Mark::Cluster, &self.latest.resets)?;
-        require.cutoffs_in(&[Subject::Everybody], &self.latest.cutoffs)?;
+        require.recent_cutoffs(&[Subject::Everybody], &self.latest.cutoffs, self.latest.created)?;
         for token in &self.versions {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner(owner))?;
         }

@@ -10,6 +10,7 @@ use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use self::Release::*;
 use super::access::{AppDenial, AppRule};
 use super::alias::{Alias, AliasOwner};
 use super::api_token::ApiToken;
@@ -40,61 +41,61 @@ use crate::fault::Invalid;
 
 /// All collections that this build knows. Members of any other are kept and passed on, and never read.
 pub const TABLE: &[Kind] = &[
-    held::<Client>(),
-    held::<ClientSecret>(),
-    held::<ImportedSecret>(),
-    held::<AppLogo>(),
-    denials(status::CLIENTS, "client_statuses"),
-    plain::<Scope>(),
-    held::<WrappingKeyMeta>(),
-    denials(status::KEYS, "key_statuses"),
-    held::<Profile>(),
-    held::<Sub>(),
-    held::<Credential>(),
-    held::<ImportedPassword>(),
-    denials(status::USERS, "user_statuses"),
-    held::<Authenticator>(),
-    held::<Passkey>(),
-    held::<RecoveryCodes>(),
-    held::<super::TotpKey>(),
-    held::<super::PasskeyHandle>(),
-    held::<super::FormerSubjects>(),
-    held::<super::SubjectOwner>(),
-    held::<FactorResets>(),
-    held::<Enrolments>(),
-    held::<ClusterPolicies>(),
-    held::<FilePolicyStart>(),
-    held::<Membership>(),
-    held::<Group>(),
-    held::<Origin>(),
-    held::<super::ImportMarker>(),
-    held::<ApiToken>(),
-    denials(status::API_TOKENS, "api_token_statuses"),
-    held::<AppPassword>(),
-    denials(status::APP_PASSWORDS, "app_password_statuses"),
-    held::<Alias>(),
-    held::<AliasOwner>(),
-    held::<EmailChange>(),
-    held::<UserInvitation>(),
-    held::<InvitationUse>(),
-    denials(status::INVITATIONS, "invitation_statuses"),
-    held::<Consent>(),
-    held::<McpServerMark>(),
-    plain::<ExchangeRule>(),
-    held::<SubjectSalt>(),
-    held::<SamlCertificate>(),
-    held::<AppCertificates>(),
-    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses"),
-    held::<StoredSection>(),
-    held::<SiteLogo>(),
-    held::<super::Ownership>(),
-    held::<super::AppliedMark>(),
-    held::<super::AppOrigin>(),
-    held::<UpstreamIdentity>(),
-    plain::<TrustedIssuer>(),
-    held::<SharedSecrets>(),
-    held::<AppRule>(),
-    held::<AppDenial>(),
+    held::<Client>(Commit12eaf8d),
+    held::<ClientSecret>(Commit12eaf8d),
+    held::<ImportedSecret>(CommitE7f74b7),
+    held::<AppLogo>(CommitE7f74b7),
+    denials(status::CLIENTS, "client_statuses", Commit12eaf8d),
+    plain::<Scope>(Commit12eaf8d),
+    held::<WrappingKeyMeta>(Commit12eaf8d),
+    denials(status::KEYS, "key_statuses", Commit12eaf8d),
+    held::<Profile>(Commit12eaf8d),
+    held::<Sub>(Commit12eaf8d),
+    held::<Credential>(Commit12eaf8d),
+    held::<ImportedPassword>(CommitE7f74b7),
+    denials(status::USERS, "user_statuses", Commit12eaf8d),
+    held::<Authenticator>(Commit12eaf8d),
+    held::<Passkey>(Commit12eaf8d),
+    held::<RecoveryCodes>(Commit12eaf8d),
+    held::<super::TotpKey>(CommitE7f74b7),
+    held::<super::PasskeyHandle>(CommitE7f74b7),
+    held::<super::FormerSubjects>(CommitE7f74b7),
+    held::<super::SubjectOwner>(CommitE7f74b7),
+    held::<FactorResets>(CommitE7f74b7),
+    held::<Enrolments>(CommitE7f74b7),
+    held::<ClusterPolicies>(CommitE7f74b7),
+    held::<FilePolicyStart>(CommitE7f74b7),
+    held::<Membership>(Commit12eaf8d),
+    held::<Group>(Commit12eaf8d),
+    held::<Origin>(Commit12eaf8d),
+    held::<super::ImportMarker>(CommitE7f74b7),
+    held::<ApiToken>(CommitE7f74b7),
+    denials(status::API_TOKENS, "api_token_statuses", CommitE7f74b7),
+    held::<AppPassword>(CommitE7f74b7),
+    denials(status::APP_PASSWORDS, "app_password_statuses", CommitE7f74b7),
+    held::<Alias>(CommitE7f74b7),
+    held::<AliasOwner>(CommitE7f74b7),
+    held::<EmailChange>(CommitE7f74b7),
+    held::<UserInvitation>(CommitE7f74b7),
+    held::<InvitationUse>(CommitE7f74b7),
+    denials(status::INVITATIONS, "invitation_statuses", CommitE7f74b7),
+    held::<Consent>(Commit12eaf8d),
+    held::<McpServerMark>(CommitE7f74b7),
+    plain::<ExchangeRule>(Commit12eaf8d),
+    held::<SubjectSalt>(Commit12eaf8d),
+    held::<SamlCertificate>(CommitE7f74b7),
+    held::<AppCertificates>(CommitE7f74b7),
+    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7),
+    held::<StoredSection>(CommitE7f74b7),
+    held::<SiteLogo>(CommitE7f74b7),
+    held::<super::Ownership>(CommitE7f74b7),
+    held::<super::AppliedMark>(CommitE7f74b7),
+    held::<super::AppOrigin>(CommitE7f74b7),
+    held::<UpstreamIdentity>(Commit12eaf8d),
+    plain::<TrustedIssuer>(Commit12eaf8d),
+    held::<SharedSecrets>(Commit12eaf8d),
+    held::<AppRule>(Commit12eaf8d),
+    held::<AppDenial>(Commit12eaf8d),
 ];
 
 /// A collection by its number on the wire and on disk. A number is never given to a second collection.
@@ -168,6 +169,19 @@ pub struct Kind {
     pub is_secret: bool,
     /// The operations of a plain collection, for code that does not know its type.
     pub plain: Option<PlainKind>,
+    /// The first release that knows the collection.
+    pub since: Release,
+}
+
+/// The releases that can be members of one cluster, oldest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Release {
+    /// Commit 12eaf8d or earlier.
+    Commit12eaf8d,
+    /// Commit e7f74b7.
+    CommitE7f74b7,
+    /// This build.
+    Current,
 }
 
 /// The operations of a plain collection. They represent its members as JSON objects.
@@ -220,15 +234,15 @@ impl fmt::Debug for Kind {
     }
 }
 
-const fn held<T: Member>() -> Kind {
-    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None }
+const fn held<T: Member>(since: Release) -> Kind {
+    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None, since }
 }
 
-const fn denials(collection: Collection, name: &'static str) -> Kind {
-    Kind { collection, name, is_secret: false, plain: None }
+const fn denials(collection: Collection, name: &'static str, since: Release) -> Kind {
+    Kind { collection, name, is_secret: false, plain: None, since }
 }
 
-const fn plain<T: Plain>() -> Kind {
+const fn plain<T: Plain>(since: Release) -> Kind {
     let plain = PlainKind {
         noun: T::NOUN,
         check_id: T::check_id,
@@ -242,7 +256,7 @@ const fn plain<T: Plain>() -> Kind {
         sample: |number| to_json(&T::sample(number)),
         schema: schema_of::<T>,
     };
-    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: Some(plain) }
+    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: Some(plain), since }
 }
 
 /// The complete JSON Schema of a type. The descriptions of fields come from their comments.

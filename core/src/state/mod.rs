@@ -116,7 +116,7 @@ pub use listed::{AppLine, ListedApp, ListedSession, MAX_LISTED, list_of, listed_
 pub(crate) use mark::Mark;
 pub(crate) use mcp::{MCP_REGISTRATION_PREFIX, McpClientOrigin, is_mcp_client_key};
 pub use mcp::{McpClientKind, McpServerMark, canonical_mcp_resource, mcp_client_key};
-pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, TABLE, schema_of};
+pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, Release, TABLE, schema_of};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub(crate) use node_invitation::{NodeInvitation, NodeInviter};
 pub use ownership::{AppliedMark, ObjectKind, Ownership};

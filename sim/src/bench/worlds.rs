@@ -8,19 +8,19 @@ use anyhow::{Context, Result, ensure};
 use super::figure::{Figure, Wanted};
 use crate::plan::{draw_busy_for, draw_for};
 use crate::worlds::live::proc;
-use crate::worlds::{quick, whole};
+use crate::worlds::{core_mode, turmoil_mode};
 
-/// The cluster size for which the quick world has goals.
+/// The cluster size for which core mode has goals.
 const FIVE: usize = 5;
-/// The cluster size for which the whole world has goals.
+/// The cluster size for which turmoil mode has goals.
 const THREE: usize = 3;
 
-/// Runs seeds of the quick world for this long at each cluster size.
+/// Runs seeds of core mode for this long at each cluster size.
 pub(super) fn quick_world(slice: Duration) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for nodes in [3, FIVE, 25, 100] {
         let run = SeedCost::of(slice, |seed| {
-            let verdict = quick::run(&draw_for(seed, nodes));
+            let verdict = core_mode::run(&draw_for(seed, nodes));
             ensure!(verdict.failure.is_none(), "seed {seed} failed with {nodes} nodes: {:?}", verdict.failure);
             Ok(One { delivered: verdict.counts.delivered, ..One::default() })
         })?;
@@ -34,12 +34,12 @@ pub(super) fn quick_world(slice: Duration) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// Runs seeds of the whole world for this long at each cluster size.
+/// Runs seeds of turmoil mode for this long at each cluster size.
 pub(super) fn whole_world(slice: Duration) -> Result<Vec<Figure>> {
     let mut figures = Vec::new();
     for nodes in [THREE, 5, 9, 25] {
         let run = SeedCost::of(slice, |seed| {
-            let outcome = whole::run(&draw_busy_for(seed, nodes));
+            let outcome = turmoil_mode::run(&draw_busy_for(seed, nodes));
             let failure = outcome.verdict.failure;
             ensure!(failure.is_none(), "seed {seed} failed with {nodes} nodes: {failure:?}");
             let delivered = outcome.verdict.counts.delivered;

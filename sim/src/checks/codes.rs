@@ -1,7 +1,7 @@
 //! An app can no longer refresh the tokens that it got for a code once all nodes have learned of one of these events:
 //! the code was redeemed twice, the person signed out (unless the app has `offline_access`), or the person withdrew
 //! their consent. In strict mode, in which a majority of nodes has to record a redemption before it counts, no code is
-//! ever redeemed twice.
+//! ever redeemed twice. A second redemption revokes the grant even if it is rejected.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,24 @@ use super::{Check, End, Log, Logged, Moment, Result, bail};
 use crate::plan::Codes;
 use crate::worlds::{Call, Heard};
 
-pub(super) struct Redemptions;
+#[derive(Default)]
+pub(super) struct Redemptions {
+    /// For each code, the nodes that rejected it as already used, and when.
+    reuses: BTreeMap<String, Vec<(usize, u64)>>,
+}
 
 impl Check for Redemptions {
+    fn rejected(&mut self, moment: Moment<'_>, call: &Call, why: &str) -> Result<()> {
+        // Only the description distinguishes a reused code from an expired or unknown one, which revokes nothing.
+        if let Call::Redeem { code, .. } = call
+            && why.contains("invalid_grant")
+            && why.contains("already")
+        {
+            self.reuses.entry(code.clone()).or_default().push((moment.node, moment.at_ms));
+        }
+        Ok(())
+    }
+
     fn heard(&mut self, moment: Moment<'_>, last: &Logged, log: &Log) -> Result<()> {
         let (Call::Redeem { code, .. }, Heard::Tokens { .. }) = (&last.call, &last.heard) else { return Ok(()) };
         let mut grants = log.grants().filter(|grant| grant.code == code);
@@ -31,12 +46,14 @@ impl Check for Redemptions {
         let mut redeemed: BTreeMap<&str, Vec<LoggedGrant<'_>>> = BTreeMap::new();
         log.grants().for_each(|grant| redeemed.entry(grant.code).or_default().push(grant));
         for (code, grants) in &redeemed {
-            let is_stolen = grants.len() > 1 && grants.iter().all(|grant| log.is_known(end, grant.by));
-            let why = if is_stolen { Some("a code was redeemed twice") } else { ending(end, log, code) };
+            let mut reuses = self.reuses.get(*code).into_iter().flatten();
+            let is_stolen = grants.len() > 1 && grants.iter().all(|grant| log.is_known(end, grant.by))
+                || reuses.any(|(node, at_ms)| *at_ms < end.stood_ms && log.is_known(end, *node));
+            let why = if is_stolen { Some("a code was presented twice") } else { ending(end, log, code) };
             for (grant, one) in grants.iter().flat_map(|grant| end.nodes.iter().map(move |one| (grant, one))) {
                 let (by, here) = (end.name(grant.by), end.name(one.node));
                 if is_stolen && grant.is_served(one) {
-                    bail!("a code was redeemed twice, but {here} still accepts the token that {by} issued");
+                    bail!("a code was presented twice, but {here} still accepts the token that {by} issued");
                 }
                 if let Some(why) = why.filter(|_| grant.is_refreshed(one)) {
                     bail!("{why}, but {here} still accepts the refresh token that {by} issued");

@@ -46,27 +46,29 @@ pub fn same_entries(one: &View, other: &View) -> bool {
     one.filter(|(_, id, _)| is_common(id)).eq(other.filter(|(_, id, _)| is_common(id)))
 }
 
-/// The parts in which two views differ, with the counts of both sides where there are any.
+/// The parts in which two views differ, each with one of the differing objects.
 pub fn differing(one: &View, other: &View) -> String {
-    let changes = |view: &View| view.cells.vector().iter().map(|(_, seq)| seq).sum::<u64>();
-    let records = |view: &View| view.nodes.values().map(|record| (record.node, record.version)).collect::<Vec<_>>();
-    let wrapping = |view: &View| view.wrapping.keys.iter().map(|key| key.id).collect::<Vec<_>>();
     let mut parts = Vec::new();
-    if one.cells.vector() != other.cells.vector() {
-        parts.push(format!("changes ({} and {})", changes(one), changes(other)));
-    } else if one.cells.root() != other.cells.root() {
-        parts.push("state, despite having the same changes".into());
+    match (names::differing_cell(one, other), one.cells.vector() == other.cells.vector()) {
+        (Some(cell), true) => parts.push(format!("{cell}, despite having the same changes")),
+        (Some(cell), false) => parts.push(cell),
+        (None, false) => parts.push("their version vectors".into()),
+        (None, true) => parts.extend((one.cells.root() != other.cells.root()).then(|| "their digests".into())),
     }
-    if !same_entries(one, other) {
-        parts.push(format!("revocations ({} and {})", one.entries.len(), other.entries.len()));
-    }
-    if records(one) != records(other) {
-        parts.push(format!("records ({} and {})", one.nodes.len(), other.nodes.len()));
-    }
-    if wrapping(one) != wrapping(other) {
-        parts.push(format!("wrapping keys ({} and {})", one.wrapping.keys.len(), other.wrapping.keys.len()));
-    }
+    let (views, common) = ([one, other], EntryKind::known(&one.config) & EntryKind::known(&other.config));
+    let entries = views.map(|view| view.entries.iter().filter(|(_, id, _)| id.kind.bit() & common != 0).collect());
+    parts.extend(unshared(entries).map(|(_, id, _)| format!("the expiring entry for {id:?}")));
+    let records = views.map(|view| view.nodes.values().map(|record| (record.node, record.version)).collect());
+    parts.extend(unshared(records).map(|(node, _)| format!("the record of {node}")));
+    let keys = views.map(|view| view.wrapping.keys.iter().map(|key| key.id).collect());
+    parts.extend(unshared(keys).map(|id| format!("their wrapping keys ({id})")));
     parts.join(", ")
+}
+
+/// The first element that only one of two lists contains.
+fn unshared<T: Copy + PartialEq>([one, other]: [Vec<T>; 2]) -> Option<T> {
+    let same = one.iter().zip(&other).take_while(|(ours, theirs)| ours == theirs).count();
+    one[same..].iter().chain(&other[same..]).find(|item| !one.contains(item) || !other.contains(item)).copied()
 }
 
 /// Signing keys that one node has and another does not.

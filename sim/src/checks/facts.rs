@@ -1,25 +1,47 @@
 //! No node reports an event (`Fact`) that indicates a defect, unless a step of the plan caused it.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
+use symbolon_core::state::View;
 
 use super::{Check, Kinds, Moment, Observation, Result, ensure};
+use crate::history::names;
 use crate::plan::{Step, Verb};
 
-pub(super) struct Facts;
+#[derive(Default)]
+pub(super) struct Facts {
+    views: BTreeMap<usize, Arc<View>>,
+}
+
+impl Facts {
+    /// Names a differing object, if the fact reports a divergence.
+    fn detail(&self, node: usize, fact: &Fact) -> Option<String> {
+        let Fact::Diverged { with } = fact else { return None };
+        let peer = self.views.values().find(|view| view.identity.node == *with)?;
+        Some(format!(": they differ in {}", names::differing_cell(self.views.get(&node)?, peer)?))
+    }
+}
 
 impl Check for Facts {
     fn watches(&self) -> Kinds {
-        Kinds::NOTED
+        Kinds::NOTED | Kinds::PUBLISHED
     }
 
     fn see(&mut self, moment: Moment<'_>, observation: &Observation<'_>) -> Result<()> {
+        if let Observation::Published { after, .. } = observation {
+            self.views.insert(moment.node, Arc::clone(after));
+        }
         let Observation::Noted(fact) = observation else { return Ok(()) };
         let planned = |wanted: fn(&Verb) -> bool| moment.plan.steps().any(|step| wanted(&step.verb));
         let fine = match fact {
             Fact::Unsound => false,
             Fact::Diverged { .. } => planned(|verb| matches!(verb, Verb::Equivocate(_))),
-            Fact::StoreFailed { .. } => planned(|verb| matches!(verb, Verb::FailDisk(_) | Verb::Clone(_))),
+            Fact::StoreFailed { .. } => {
+                planned(|verb| matches!(verb, Verb::FailDisk(_) | Verb::FillDisk(_) | Verb::Clone(_)))
+            }
             Fact::Superseded { stops, .. } => !stops || planned(|verb| matches!(verb, Verb::Clone(_))),
             Fact::Restored { .. } => planned(|verb| verb.loses_data() || verb.is_hostile()),
             Fact::Impersonated { .. } => planned(Verb::is_hostile),
@@ -33,7 +55,7 @@ impl Check for Facts {
             Fact::Rejected { reason: Reject::Version, .. } => false,
             _ => true,
         };
-        ensure!(fine, words(fact));
+        ensure!(fine, words(fact) + &self.detail(moment.node, fact).unwrap_or_default());
         Ok(())
     }
 }

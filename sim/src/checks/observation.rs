@@ -137,6 +137,8 @@ pub enum RecoveryStep {
     Restored,
     /// Starts `symbolon node accept-database`, which may still fail.
     Accepting,
+    /// Accepts the clock, which revokes all credentials if the node has purged revocations too early.
+    AcceptingClock,
 }
 
 /// A token that was issued.

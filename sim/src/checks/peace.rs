@@ -41,12 +41,12 @@ pub(super) fn keeps_access(plan: &Plan, code: &str) -> bool {
 /// Whether no step of the plan ends the access of everybody, makes a node lose data, or makes a node doubt its clock.
 pub(super) fn is_peaceful(plan: &Plan) -> bool {
     let disturbs = |verb: &Verb| match verb {
-        Verb::EndEverything(_) | Verb::Expel(_) => true,
-        Verb::AcceptClock(_) | Verb::StepClock(_) | Verb::FreezeClock(_) => true,
+        Verb::EndEverything(_) | Verb::Expel(_) | Verb::SkipTime(_) => true,
+        Verb::AcceptClock(_) | Verb::StepClock(_) | Verb::FreezeClock(_) | Verb::BootClock(_) => true,
         Verb::LoseDisk(_) | Verb::RestoreBackup(_) | Verb::Restore(_) | Verb::TearDisk(_) => true,
         hostile => hostile.is_hostile(),
     };
-    // If some nodes never heal, an operator has to confirm the clocks of the others, which ends all sessions and tokens.
+    // A node that never heals may be the only one with the keys or the data that the access depends on.
     plan.heals.is_empty() && !plan.steps().any(|step| disturbs(&step.verb))
 }
 

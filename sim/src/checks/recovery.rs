@@ -3,6 +3,7 @@
 //! * A node never imports a user of the users file that it has known before.
 //! * After such a loss, the node neither serves nor vouches for others until it has all the changes of a node that
 //!   lost nothing, unless the operator accepts its database.
+//! * A peer confirms a database only once that database has the peer's revocations.
 //! * Accepting a database revokes all keys that it contained.
 //!
 //! Nodes of the previous release make none of these guarantees.
@@ -10,15 +11,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use symbolon_core::crdt::{ReplicaId, VersionVector};
+use symbolon_core::crdt::{Entry, NodeId, ReplicaId, VersionVector};
 use symbolon_core::replica::Fact;
-use symbolon_core::state::{CellId, Credential, View};
+use symbolon_core::state::{CellId, Credential, EntryKind, View};
+use symbolon_core::time::Wall;
 
 use super::{Check, Continuity, Kinds, Moment, Observation, RecoveryStep, Result, bail, ensure};
 use crate::plan::{Plan, Verb};
 
+/// The kinds of expiring entries that revoke credentials. They replicate outside the version vector.
+const REVOCATIONS: [EntryKind; 4] = [EntryKind::TOKEN, EntryKind::SESSION, EntryKind::CUTOFF, EntryKind::REDEMPTION];
+
 #[derive(Default)]
 pub(super) struct Recovery {
+    /// The highest purge mark of any node. Entries that expire before it may be missing.
+    purged: Wall,
     nodes: BTreeMap<usize, NodeHistory>,
 }
 
@@ -27,6 +34,10 @@ struct NodeHistory {
     /// The views with which the node last booted, and that it last published.
     booted: Option<Arc<View>>,
     published: Option<Arc<View>>,
+    /// The node's current view, even if this incarnation has not written yet.
+    latest: Option<Arc<View>>,
+    /// The last view of each peer before it learned of this incarnation. Any synchronization includes that much.
+    peers: BTreeMap<NodeId, Arc<View>>,
     /// The users of the users file that the node has ever had.
     known_users: BTreeSet<String>,
     /// True if the latest replacement of the database was made by `symbolon restore`.
@@ -45,6 +56,13 @@ struct Loss {
 
 impl Recovery {
     fn booted(&mut self, moment: Moment<'_>, view: &Arc<View>, disk: Continuity) {
+        let peers = self.nodes.values().filter_map(|other| other.latest.clone());
+        let peers = peers.map(|view| (view.identity.node, view)).collect();
+        self.nodes.entry(moment.node).or_default().peers = peers;
+        if disk == Continuity::Broken {
+            self.nodes.values_mut().for_each(|other| drop(other.peers.remove(&view.identity.node)));
+        }
+        self.track(moment.node, view);
         let intact = self.nodes.iter().filter(|(node, other)| **node != moment.node && other.loss.is_none());
         let sources = intact.filter_map(|(_, other)| other.published.as_ref().or(other.booted.as_ref()));
         let sources = sources.map(|view| view.cells.vector().clone()).collect();
@@ -63,6 +81,17 @@ impl Recovery {
         }
     }
 
+    fn track(&mut self, node: usize, view: &Arc<View>) {
+        self.purged = self.purged.max(view.entries.mark());
+        self.nodes.entry(node).or_default().latest = Some(view.clone());
+        for other in self.nodes.values_mut() {
+            let Some(identity) = other.latest.as_ref().map(|latest| &latest.identity) else { continue };
+            if view.nodes.get(&identity.node).is_none_or(|record| record.incarnation < identity.incarnation) {
+                other.peers.insert(view.identity.node, view.clone());
+            }
+        }
+    }
+
     fn add_source(&mut self, view: &View) {
         for loss in self.nodes.values_mut().filter_map(|node| node.loss.as_mut()) {
             loss.sources.push(view.cells.vector().clone());
@@ -70,6 +99,7 @@ impl Recovery {
     }
 
     fn published(&mut self, moment: Moment<'_>, before: &View, after: &Arc<View>) -> Result<()> {
+        self.track(moment.node, after);
         let node = self.nodes.entry(moment.node).or_default();
         let record = after.nodes.get(&after.identity.node);
         // Until its first write is durable, an incarnation publishes only the state that it booted with.
@@ -116,6 +146,17 @@ impl NodeHistory {
         Ok(())
     }
 
+    fn check_revocations(&self, by: NodeId, purged: Wall) -> Result<()> {
+        let Some((own, peer)) = self.latest.as_ref().zip(self.peers.get(&by)) else { return Ok(()) };
+        let required =
+            peer.entries.iter().filter(|(expiry, id, _)| *expiry > purged && REVOCATIONS.contains(&id.kind));
+        for (_, id, value) in required {
+            let is_included = own.entries.get(id).is_some_and(|own| id.join(own, value) == *own);
+            ensure!(is_included, "{by} confirmed this node's database, which lacks that peer's entry for {id:?}");
+        }
+        Ok(())
+    }
+
     fn check_keys_are_revoked(&self) -> Result<()> {
         let Some((booted, now)) = self.booted.as_ref().zip(self.published.as_ref()) else { return Ok(()) };
         let mut restored = booted.nodes.values().flat_map(|record| &record.token_keys);
@@ -152,7 +193,9 @@ impl Check for Recovery {
             Observation::Recovery(RecoveryStep::Accepting) => {
                 node.loss.iter_mut().for_each(|loss| loss.is_accepted = true)
             }
+            Observation::Recovery(RecoveryStep::AcceptingClock) => {}
             Observation::Recovery(step) => node.is_restored = *step == RecoveryStep::Restored,
+            Observation::Noted(Fact::Confirmed { by }) => node.check_revocations(*by, self.purged)?,
             Observation::Noted(
                 Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
             ) if moment.plan.is_current(moment.node) => {

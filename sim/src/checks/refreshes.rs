@@ -1,8 +1,11 @@
 //! With refresh token rotation, each refresh token works once. An app and a thief with a copy of its token cannot both
 //! keep refreshing. An app whose tokens nobody copied keeps its access, even if an answer gets lost and it presents the
-//! same token to another node.
+//! same token to another node. Withdrawing a signing key invalidates the refresh tokens that it signed.
 
 use std::collections::{BTreeMap, BTreeSet};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::peace::keeps_access;
 use super::{Check, End, FinalState, Log, Result, bail};
@@ -40,8 +43,32 @@ impl Check for Refreshes {
                 }
             }
         }
-        Ok(())
+        check_withdrawn_keys(end, log)
     }
+}
+
+fn check_withdrawn_keys(end: &End<'_>, log: &Log) -> Result<()> {
+    for logged in log.calls() {
+        let Heard::Tokens { access, refresh: Some(refresh), .. } = &logged.heard else { continue };
+        let client = match &logged.call {
+            Call::Redeem { client, .. } => client,
+            Call::Refresh { client, token, .. } if token != refresh => client,
+            _ => continue,
+        };
+        // A refresh token is opaque, but the access token of the same response names the node's signing key.
+        let Some(kid) = key_id(access) else { continue };
+        if let Some(here) =
+            end.find(|one| one.view.key_is_withdrawn(&kid) && one.gives_tokens(client, refreshing(refresh)))
+        {
+            bail!("{kid} was withdrawn, but {here} still accepts a refresh token that it signed");
+        }
+    }
+    Ok(())
+}
+
+fn key_id(jwt: &str) -> Option<String> {
+    let header = URL_SAFE_NO_PAD.decode(jwt.split('.').next()?).ok()?;
+    Some(serde_json::from_slice::<serde_json::Value>(&header).ok()?["kid"].as_str()?.to_owned())
 }
 
 /// The refresh tokens that came from each code of a public client: those of the app, and those of a thief.

@@ -59,7 +59,7 @@ impl Check for Revocation {
 
 fn acknowledged_ones_hold(end: &End<'_>, log: &Log) -> Result<()> {
     // A node rightly stores no revocation if the token has expired by its clock, or if no member has its signing key.
-    let has_wrong_clocks = end.plan.steps().any(|step| matches!(step.verb, Verb::StepClock(_)));
+    let has_wrong_clocks = end.plan.steps().any(|step| matches!(step.verb, Verb::StepClock(_) | Verb::BootClock(_)));
     if has_wrong_clocks || !log.is_whole() || end.plan.start != Start::Acquainted {
         return Ok(());
     }

@@ -99,6 +99,7 @@ fn is_calm(plan: &Plan) -> bool {
             || matches!(verb, Verb::SetPassword(_) | Verb::DisableUser(_) | Verb::DeleteUser(_))
             || matches!(verb, Verb::UseLink(_) | Verb::AddFactor(_))
             || matches!(verb, Verb::AcceptClock(_) | Verb::StepClock(_) | Verb::FreezeClock(_))
+            || matches!(verb, Verb::BootClock(_) | Verb::SkipTime(_))
             || verb.loses_data()
     };
     plan.heals.is_empty() && !plan.steps().any(|step| ends(&step.verb))

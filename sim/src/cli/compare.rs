@@ -1,4 +1,4 @@
-//! `symbolon-sim compare`: runs plans in the quick world and in the whole one, and compares the final states. The plans have no
+//! `symbolon-sim compare`: runs plans in core mode and in the whole one, and compares the final states. The plans have no
 //! conflicting changes, so the order in which messages arrive must make no difference.
 
 use std::io::Write as _;
@@ -13,7 +13,7 @@ use super::Ended;
 use crate::plan::draw_orderly;
 use crate::report::out;
 use crate::simulation::World;
-use crate::worlds::{quick, whole};
+use crate::worlds::{core_mode, turmoil_mode};
 
 /// The seeds to compare.
 #[derive(Args)]
@@ -62,11 +62,11 @@ pub(super) fn compare(arguments: &Compare) -> Result<Ended> {
 /// Describes how the final states of the two worlds differ, or how the run of one of them failed; `None` if they are equal.
 fn difference(seed: u64) -> Option<String> {
     let plan = draw_orderly(seed);
-    let (verdict, quick) = quick::sense(&plan);
+    let (verdict, quick) = core_mode::sense(&plan);
     if let Some(failure) = verdict.failure {
         return Some(format!("core mode: {}", named(&World::Quick.with(None), &plan, failure).sentence(&plan.nodes)));
     }
-    let whole::Outcome { verdict, sense: whole, .. } = whole::run(&plan);
+    let turmoil_mode::Outcome { verdict, sense: whole, .. } = turmoil_mode::run(&plan);
     if let Some(failure) = verdict.failure {
         return Some(format!(
             "turmoil mode: {}",

@@ -5,6 +5,7 @@
 //! reader of the output closes it early, as `head` does, the command ends with 0 and prints no error.
 
 mod compare;
+mod coverage;
 mod mutants;
 mod recording;
 mod run;
@@ -20,7 +21,7 @@ use symbolon_engine::cli::{
 };
 
 use crate::simulation::{Simulation, World};
-use crate::worlds::quick::Planted;
+use crate::worlds::core_mode::Planted;
 
 /// Runs plans against clusters of Symbolon nodes, real or simulated, and measures them.
 #[derive(Parser)]
@@ -38,6 +39,8 @@ enum Verb {
     Fuzz(In<Fuzz>),
     /// Searches for failures, guided by coverage, and saves the plan of each.
     Search(In<Search>),
+    /// Reports the routes, collections, credential kinds and pairs of operation and fault that seeds exercise.
+    Coverage(In<coverage::CoverageOptions>),
     /// Combines the output of `fuzz --json` from several machines.
     Merge(Merge),
     /// Replays a seed or a plan, and prints its timeline and the events that led to a failure.
@@ -102,6 +105,7 @@ pub fn main() -> ExitCode {
         Verb::Run(run) => run::run(&run),
         Verb::Fuzz(fuzz) => fuzz.run(Fuzz::run_and_confirm),
         Verb::Search(search) => search.run(Search::run_and_confirm),
+        Verb::Coverage(options) => options.run(coverage::coverage),
         Verb::Merge(merge) => merge.run_with_mode_names(World::mode_of),
         Verb::Replay(replay) => replay.run(Replay::run),
         Verb::Timeline(timeline) => timeline.run(Timeline::run),

@@ -19,7 +19,7 @@ use super::Ended;
 use crate::hunt::Catch;
 use crate::mutants::{self, CATALOGUE, CatalogueEntry};
 use crate::report::out;
-use crate::worlds::quick::Planted;
+use crate::worlds::core_mode::Planted;
 
 /// The bugs to plant, and how long to look for each.
 #[derive(Args)]
@@ -56,9 +56,6 @@ pub struct Mutants {
     /// Lists the mutants and the rules that they break, without running them.
     #[arg(long)]
     list: bool,
-    /// Lists the mutants that no seed catches yet. Only regression tests cover them.
-    #[arg(long, conflicts_with = "list")]
-    pending: bool,
 }
 
 #[derive(Default, Serialize)]
@@ -80,10 +77,6 @@ struct HuntReport<'a> {
 }
 
 pub(super) fn mutants(arguments: &Mutants) -> Result<Ended> {
-    if arguments.pending {
-        mutants::PENDING.iter().try_for_each(|(mutant, effect)| writeln!(out(), "{mutant:?}\n    {effect}"))?;
-        return Ok(Ended::Well);
-    }
     if arguments.list {
         for member in CATALOGUE {
             let by = member.directed().map_or(String::new(), |directed| format!("\n    caught by {}", directed.file));

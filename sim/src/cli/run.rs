@@ -17,9 +17,9 @@ use crate::numbers::milliseconds;
 use crate::plan::Plan;
 use crate::report::{ActRecord, Failed, RunReport, Screen, Simulated, out};
 use crate::simulation;
+use crate::worlds::core_mode::Planted;
 use crate::worlds::live::Ports;
-use crate::worlds::quick::Planted;
-use crate::worlds::{Cannot, quick, whole};
+use crate::worlds::{Cannot, core_mode, turmoil_mode};
 
 /// The plan to run, and where.
 #[derive(Args)]
@@ -67,8 +67,8 @@ pub(super) fn run(arguments: &RunOptions) -> Result<Ended> {
     let mut plan = Plan::parse(&file, &text_of(&arguments.file)?).map_err(|error| Misasked(error.to_string()))?;
     plan.seed = arguments.seed.unwrap_or(plan.seed);
     let cannot = match arguments.world {
-        WorldChoice::Quick => quick::cannot(&plan),
-        WorldChoice::Whole => whole::cannot(&plan),
+        WorldChoice::Quick => core_mode::cannot(&plan),
+        WorldChoice::Whole => turmoil_mode::cannot(&plan),
         WorldChoice::Live => crate::worlds::live::cannot(&plan),
     };
     if let Some(Cannot { line, problem }) = cannot {
@@ -92,8 +92,8 @@ fn simulated(arguments: &RunOptions, file: &str, plan: &Plan, world: simulation:
     let screen = Screen::new(arguments.json);
     let (begin, simulation) = (Instant::now(), world.with(arguments.planted));
     let mut verdict = match world {
-        simulation::World::Quick => quick::run_planted(plan, arguments.planted),
-        simulation::World::Whole => whole::run_planted(plan, arguments.planted).verdict,
+        simulation::World::Quick => core_mode::run_planted(plan, arguments.planted),
+        simulation::World::Whole => turmoil_mode::run_planted(plan, arguments.planted).verdict,
     };
     verdict.failure = verdict.failure.map(|failure| named(&simulation, plan, failure));
     let record = RunReport {
@@ -128,7 +128,7 @@ fn simulated(arguments: &RunOptions, file: &str, plan: &Plan, world: simulation:
     Ok(if record.pass { Ended::Well } else { Ended::Badly })
 }
 
-fn summary(plan: &Plan, verdict: &quick::Verdict) -> Simulated {
+fn summary(plan: &Plan, verdict: &core_mode::Verdict) -> Simulated {
     let failed = verdict.failure.as_ref().map(|failure| Failed {
         check: failure.check,
         at_ms: failure.at_ms,

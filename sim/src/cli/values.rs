@@ -10,7 +10,7 @@ use symbolon_engine::fleet::Seeds;
 
 use crate::plan::draw;
 use crate::report::out;
-use crate::worlds::quick;
+use crate::worlds::core_mode;
 
 /// The seeds to run.
 #[derive(Args)]
@@ -23,7 +23,7 @@ pub(super) fn values(arguments: &Values) -> Result<Ended> {
     std::panic::set_hook(Box::new(|_| {}));
     let mut out = out();
     for seed in arguments.seeds.first..arguments.seeds.end {
-        let (verdict, sense) = quick::sense(&draw(seed));
+        let (verdict, sense) = core_mode::sense(&draw(seed));
         let verdict = verdict.failure.map_or("held".to_owned(), |failure| format!("failed {}", failure.check));
         writeln!(out, "{seed} {verdict}; {sense}")?;
     }

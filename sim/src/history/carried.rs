@@ -1,5 +1,6 @@
 //! Describes the content of a frame in a few words, as its receiver would decode it. No bytes of the frame are kept.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use symbolon_core::crdt::{Dot, NodeId};
@@ -19,6 +20,16 @@ pub(super) enum Spreading {
     Entry(EntryId, Option<Dot>),
     /// One version of a node's record.
     Record(NodeId, u64),
+}
+
+impl Spreading {
+    /// This item and those that it includes: a cutoff supersedes the earlier ones of the same replica.
+    pub(super) fn covered(self) -> RangeInclusive<Spreading> {
+        match self {
+            Spreading::Entry(id, Some(dot)) => Spreading::Entry(id, Some(Dot { seq: 0, ..dot }))..=self,
+            _ => self..=self,
+        }
+    }
 }
 
 /// A summary of a message with the given numbers of cells, entries and node records. Its items are not known yet.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use symbolon_core::state::{
     Authenticator, CellId, Client, ClientSecret, Collection, Credential, FactorResets, FormerSubjects, Group,
     ImportedPassword, ImportedSecret, KeyStage, Member, Membership, Origin, PasskeyHandle, Profile, RecoveryCodes,
-    Scope, Sub, SubjectOwner, TotpKey, WrappingKeyMeta, status,
+    Scope, Sub, SubjectOwner, TABLE, TotpKey, View, WrappingKeyMeta, status,
 };
 
 use super::Place;
@@ -45,8 +45,33 @@ pub fn cell(key: &CellId) -> String {
             let (user, group) = Membership::parse(id).unwrap_or((id, ""));
             format!("the membership of user {user} in {group}")
         }
-        Collection(_) => format!("cell {id}"),
+        other => format!("cell {id} in {}", collection(other)),
     }
+}
+
+pub(crate) fn collection(collection: Collection) -> &'static str {
+    TABLE.iter().find(|kind| kind.collection == collection).map_or("an unknown collection", |kind| kind.name)
+}
+
+/// Describes a cell whose values differ in two views. A difference that replication lag cannot explain is preferred.
+pub(crate) fn differing_cell(one: &View, other: &View) -> Option<String> {
+    let views = [one, other];
+    let differs = |key: &&CellId| {
+        let [ours, theirs] = views.map(|view| view.cells.get(*key).into_iter().flat_map(|cell| cell.siblings()));
+        ours.ne(theirs)
+    };
+    let is_lagging = |key: &&CellId| {
+        let mut ops = views.iter().filter_map(|view| view.cells.get(*key)).flat_map(|cell| cell.ops());
+        ops.any(|op| views.iter().any(|view| !view.cells.vector().knows(op.dot)))
+    };
+    one.cells.iter().chain(other.cells.iter()).map(|(key, _)| key).filter(differs).min_by_key(is_lagging).map(cell)
+}
+
+/// The positions at which a text contains a phrase, other than as part of a longer word.
+fn occurrences(text: &str, phrase: &str) -> Vec<usize> {
+    let is_word = |next: char| next.is_alphanumeric() || next == '#';
+    let is_whole = |at: &usize| !text[..*at].ends_with(is_word) && !text[at + phrase.len()..].starts_with(is_word);
+    text.match_indices(phrase).map(|(at, _)| at).filter(is_whole).collect()
 }
 
 /// The user whom a cell belongs to, if there is one.
@@ -90,7 +115,7 @@ pub struct Glossary {
     subjects: Vec<Subject>,
     places: BTreeMap<Subject, Place>,
     ids: BTreeMap<String, Place>,
-    /// Texts that stand for nodes, with the names of these nodes. The latest come first.
+    /// Texts that stand for nodes and expiring entries, with their names. The latest come first.
     texts: Vec<(String, String)>,
     /// Texts that stand for items, each with the item and its description.
     items: BTreeMap<String, (Place, String)>,
@@ -113,7 +138,7 @@ impl Glossary {
         self.ids.iter().find(|(id, _)| is_it(id)).map(|(_, place)| *place)
     }
 
-    /// From now on `text` is replaced by `by`, the name of a node.
+    /// From now on `text` is replaced by `by`, the name of a node or an expiring entry.
     pub fn replace(&mut self, text: &str, by: &str) {
         self.texts.insert(0, (text.to_owned(), by.to_owned()));
     }
@@ -183,18 +208,12 @@ impl Glossary {
         let mut told = self.texts.iter().fold(text.to_owned(), |told, (text, by)| told.replace(text, by));
         let mut about = Vec::new();
         for (id, place) in &self.ids {
-            if told.contains(id.as_str()) {
-                told = told.replace(id.as_str(), self.name(*place));
+            for at in occurrences(&told, id).into_iter().rev() {
+                told.replace_range(at..at + id.len(), self.name(*place));
                 about.push(*place);
             }
         }
-        let named = |name: &str| {
-            told.match_indices(name).any(|(at, found)| {
-                let next = told[at + found.len()..].chars().next();
-                !next.is_some_and(|next| next.is_alphanumeric() || next == '#')
-            })
-        };
-        about.extend((0..self.subjects.len()).filter(|place| named(self.name(*place))));
+        about.extend((0..self.subjects.len()).filter(|place| !occurrences(&told, self.name(*place)).is_empty()));
         about.sort_unstable();
         about.dedup();
         (told, about)

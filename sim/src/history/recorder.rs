@@ -62,6 +62,8 @@ struct RecordedNode {
     brought: BTreeMap<Place, Vec<Place>>,
     /// The new items of the node's last view that no fact has been reported for.
     fresh: Vec<Place>,
+    /// The new items of the node's last view that no merged message accounts for yet.
+    unattributed: Vec<Place>,
 }
 
 impl Recorder {
@@ -133,6 +135,8 @@ impl Recorder {
         let (title, fault, asked) = (verb.title(), verb.is_fault(), verb.is_asked());
         self.step = asked.then_some(self.book.history.entries.len());
         self.asked = self.step.or(self.asked);
+        // An operation can make several writes and still be refused, so only its result gets its title.
+        self.step.take_if(|_| matches!(verb, Verb::Perform(_)));
         if let (Some(node), Some(step)) = (node, self.step) {
             self.nodes[node].lately = Some((step, self.book.now_ms + self.patience_ms));
         }
@@ -182,6 +186,7 @@ impl Recorder {
         self.inspect_start(node, id);
         self.lose(node, view);
         self.nodes[node].view = None;
+        self.nodes[node].brought.clear();
         self.published(node, view);
         self.nodes[node].fresh.clear();
         self.entry(Some(node), Kind::Up { kept });
@@ -219,7 +224,7 @@ impl Recorder {
         let opened = self.opener.as_ref().map(|opener| opener.open(from, to, frame));
         let unopened = || (Carried { what: "message".into(), cargo: Cargo::Question, items: Vec::new() }, Vec::new());
         let (mut carried, spreading) = opened.unwrap_or_else(unopened);
-        carried.items = spreading.iter().filter_map(|one| self.known.get(one).copied()).collect();
+        carried.items = spreading.iter().flat_map(|one| self.items_in(*one)).collect();
         carried.items.sort_unstable();
         carried.items.dedup();
         self.book.sent((from, to), carried, answers)
@@ -387,12 +392,32 @@ impl Recorder {
         self.book.history
     }
 
+    /// The accepted messages that carried an item to a node: the latest of each sender, in order of arrival.
+    fn carriers(&self, node: usize, item: Place) -> impl Iterator<Item = Place> + '_ {
+        let messages = self.nodes[node].brought.get(&item).into_iter().flatten().copied();
+        messages.filter(|message| !matches!(self.book.history.messages[*message].fate, Fate::Refused { .. }))
+    }
+
+    /// Attributes a node's new items to the messages of the peer whose data it has merged.
+    fn attribute(&mut self, node: usize, from: usize, way: u8) {
+        for place in std::mem::take(&mut self.nodes[node].unattributed) {
+            let message =
+                self.carriers(node, place).find(|message| self.book.history.messages[*message].from == from);
+            let item = &mut self.book.history.items[place];
+            let is_merged = message.is_some() && item.way == way && item.author != node && !item.is_record;
+            match item.spread.iter_mut().rfind(|holding| holding.node == node) {
+                Some(holding) if is_merged => holding.message = message,
+                _ => self.nodes[node].unattributed.push(place),
+            }
+        }
+    }
+
     fn hold(&mut self, node: usize, item: Place, held: bool) {
         let (at_ms, after) = (self.book.now_ms, self.book.history.entries.len());
-        let message =
-            self.nodes[node].brought.get(&item).and_then(|brought| brought.last()).copied().filter(|_| held);
+        let message = self.carriers(node, item).next().filter(|_| held);
         if let Some(item) = self.book.history.items.get_mut(item) {
-            let message = message.filter(|_| item.author != node);
+            // A record is applied on arrival. Other items get their message when the node reports the merge.
+            let message = message.filter(|_| item.is_record && item.author != node);
             item.spread.push(Holding { node, at_ms, after, message, held });
         }
     }

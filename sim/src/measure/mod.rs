@@ -1,4 +1,4 @@
-//! Measures a healthy cluster of the quick world: how long a change takes until every node has it, and how long a
+//! Measures a healthy cluster of core mode: how long a change takes until every node has it, and how long a
 //! revocation takes until every node refuses the token. All times are true time. The result is a table and a picture;
 //! nothing is judged.
 
@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use crate::numbers::quantile;
 use crate::report::{out, remark};
-use crate::worlds::quick;
+use crate::worlds::core_mode;
 use symbolon_engine::cli::Ended;
 
 /// The options of the measurement.
@@ -74,7 +74,7 @@ pub fn measure(arguments: &MeasureOptions) -> Result<Ended> {
             for run in 0..arguments.runs {
                 let plan = plan::plan(nodes as usize, loss_percent, arguments.changes, run);
                 let mut probe = probe::SpreadProbe::default();
-                if let Some(failure) = quick::watch(&plan, &mut probe).failure {
+                if let Some(failure) = core_mode::watch(&plan, &mut probe).failure {
                     let told = format!("{}: {}", failure.check, failure.what);
                     writeln!(out(), "{nodes} nodes, {loss_percent} % loss, run {run}: {told}")?;
                     return Ok(Ended::Badly);

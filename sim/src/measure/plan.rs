@@ -2,7 +2,7 @@
 //! other. Gossip has its default settings.
 
 use crate::plan::verb::{Auth, CreateClient, DefineScope, Revoke, Token, Verb};
-use crate::plan::{Act, On, Plan, Range, Span, Step, Tokens, Weather, What};
+use crate::plan::{Act, FaultProfile, On, Plan, Range, Span, Step, Tokens, What};
 
 /// The time of the first measured change. By then the nodes of a cluster of any size have met.
 const FIRST_MS: u64 = 90_000;
@@ -37,13 +37,13 @@ pub(super) fn plan(nodes: usize, loss_percent: u64, changes: u64, seed: u64) -> 
         forgiving: true,
         until: ms(FIRST_MS + changes * GAP_MS + 60_000),
         tokens: Tokens { jwks_max_age: Some(ms(2_000)), ..Tokens::default() },
-        weather: Weather {
+        weather: FaultProfile {
             latency: Range { min: ms(1), max: ms(10) },
             lost_requests: 10 * loss_percent,
             lost_replies: 10 * loss_percent,
             silent: 500,
             commit: Range { min: ms(1), max: ms(4) },
-            ..Weather::default()
+            ..FaultProfile::default()
         },
         acts,
         ..Plan::of(nodes)

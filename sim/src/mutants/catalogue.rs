@@ -7,15 +7,17 @@ use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use super::{
     api_tokens, app_passwords, configuration, forward_auth, imported_hashes, imported_identities, imports,
-    invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings,
+    invitations, kerberos, keycloak, ldap, mcp, names, policies, saml, settings, storage,
 };
-use crate::worlds::quick::Planted::{self, Core};
+use crate::worlds::core_mode::Planted::{self, Core};
 
 const PARTS: &[&[CatalogueEntry]] = &[
     GENERAL,
+    super::workload::BUGS,
     settings::BUGS,
     configuration::BUGS,
     forward_auth::BUGS,
+    super::grants_and_recovery::BUGS,
     policies::BUGS,
     api_tokens::BUGS,
     app_passwords::BUGS,
@@ -28,7 +30,9 @@ const PARTS: &[&[CatalogueEntry]] = &[
     invitations::BUGS,
     imported_identities::BUGS,
     imports::BUGS,
+    super::readiness::BUGS,
     saml::BUGS,
+    storage::BUGS,
 ];
 
 /// All planted bugs.

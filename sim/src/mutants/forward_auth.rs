@@ -4,7 +4,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::{self, InWhole};
 use super::member::{CatalogueEntry, bug};
-use crate::worlds::quick::Planted::Core;
+use crate::worlds::core_mode::Planted::Core;
 
 const PLAN: Noticed = InWhole(plan!("regressions/forward-auth"));
 

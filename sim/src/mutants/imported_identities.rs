@@ -4,7 +4,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::InWhole;
 use super::member::{CatalogueEntry, bug};
-use crate::worlds::quick::Planted::Core;
+use crate::worlds::core_mode::Planted::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
     bug(

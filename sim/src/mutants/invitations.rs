@@ -4,7 +4,7 @@ use symbolon_core::mutants::Mutant::*;
 
 use super::member::Noticed::InWhole;
 use super::member::{CatalogueEntry, Directed, bug};
-use crate::worlds::quick::Planted::Core;
+use crate::worlds::core_mode::Planted::Core;
 
 const USED: &Directed = plan!("regressions/invitation-used-up");
 const ENDED: &Directed = plan!("regressions/invitation-ended");

@@ -1,7 +1,7 @@
 //! A planted bug as the catalogue names it, and the run in which a check notices it.
 
 use crate::plan::Plan;
-use crate::worlds::quick::Planted;
+use crate::worlds::core_mode::Planted;
 
 /// A planted bug.
 #[derive(Clone, Copy, Debug)]

@@ -17,6 +17,7 @@ mod app_passwords;
 mod catalogue;
 mod configuration;
 mod forward_auth;
+mod grants_and_recovery;
 mod imported_hashes;
 mod imported_identities;
 mod imports;
@@ -27,18 +28,19 @@ mod ldap;
 mod mcp;
 mod member;
 mod names;
-mod pending;
 mod policies;
+mod readiness;
 mod saml;
 mod settings;
+mod storage;
+mod workload;
 
 use std::str::FromStr;
 
-use crate::worlds::quick::Planted;
+use crate::worlds::core_mode::Planted;
 
 pub use catalogue::CATALOGUE;
 pub use member::{CatalogueEntry, Directed, Noticed};
-pub(crate) use pending::PENDING;
 
 /// The error message of builds that cannot plant bugs in the core.
 pub const NOT_BUILT: &str = "this binary does not include the core's mutants; rebuild it with: \

@@ -11,7 +11,7 @@ use super::draw::{fault, one_of};
 use super::everyday::pick;
 use super::verb::*;
 use super::{Act, KeyedRng, MAX_ACTS, On, Plan, Span, Step, What, draw_everyday, draw_everyday_http};
-use crate::errands::{App, Task};
+use crate::scripts::{App, Task};
 
 /// A branch adds no step to a plan that has this many faults.
 const MAX_FAULTS: usize = 24;

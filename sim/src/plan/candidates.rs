@@ -9,7 +9,7 @@ use super::{
     Act, KeyedRng, On, Plan, Span, Step, Verb, What, busy, codes, draw_codes, draw_everyday, draw_everyday_http,
     invited, outages, players, recovery, workload,
 };
-use crate::errands::{App, Task, Who};
+use crate::scripts::{App, Task, Who};
 
 /// A generator of steps for a number of nodes. Most return no steps for most draws.
 type Workload = fn(KeyedRng, u64) -> Vec<Step>;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use symbolon_engine::Failure;
 
 use super::verb::{Name, Wait};
-use super::{Act, Activity, Expect, On, Plan, Pulse, Span, Step, Verb, Weather, What};
+use super::{Act, Activity, Expect, FaultProfile, On, Plan, Pulse, Span, Step, Verb, What};
 
 /// The kinds of objects that the title of a step can name.
 const KINDS: [&str; 5] = ["client", "scope", "token", "session", "user"];
@@ -162,7 +162,7 @@ pub(super) fn controls(plan: &Plan, failure: &Failure) -> Vec<Plan> {
     let (before, after) = plan.acts[..index].split_at(plan.acts[..index].iter().position(is_fault).unwrap_or(index));
     let mut acts: Vec<Act> = before.iter().cloned().chain(after.iter().filter_map(without_faults)).collect();
     acts.push(plan.acts[index].clone());
-    let (weather, until) = (Weather::default(), Span::default());
+    let (weather, until) = (FaultProfile::default(), Span::default());
     let mut calm = Plan { acts, weather, until, heals: Vec::new(), ..plan.clone() };
     calm.clocks.clear();
     let mut later = calm.clone();

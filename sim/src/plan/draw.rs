@@ -6,8 +6,8 @@ use symbolon_engine::faults::random_split;
 use super::names::name;
 use super::verb::*;
 use super::{
-    Act, ClockError, Codes, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens, Weather, What,
-    invited, membership, outages, players, workload,
+    Act, ClockError, Codes, FaultProfile, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Start, Step, Tokens,
+    What, invited, membership, outages, players, workload,
 };
 
 const NODES: u64 = 1;
@@ -33,6 +33,8 @@ pub(super) const STORM_MS: u64 = 10_000;
 pub(super) const FIRST_MS: u64 = 300;
 /// A client that may introspect all tokens. No drawn step deletes it.
 pub(super) const AUDITOR: &str = "auditor";
+/// The number of fault families that [`fault`] draws from.
+pub(super) const FAMILIES: u64 = 14;
 const DRIFT_MS: u64 = 10_000;
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
@@ -124,7 +126,7 @@ pub(super) fn one_of(chance: KeyedRng, values: &[u64]) -> u64 {
     values[chance.below(values.len() as u64) as usize]
 }
 
-fn pace(chance: KeyedRng) -> (Gossip, Tokens) {
+pub(super) fn pace(chance: KeyedRng) -> (Gossip, Tokens) {
     let ms = |at: u64, values: &[u64]| Some(Span::of_ms(one_of(chance.at(at), values)));
     let gossip = Gossip {
         interval: ms(0, &[500, 1000, 2000, 2000, 2000, 2000]),
@@ -149,12 +151,12 @@ pub(super) fn rate(chance: KeyedRng, most: u64) -> u64 {
     if chance.at(0).permille(500) { 0 } else { chance.at(1).between(1, most) }
 }
 
-fn weather(network: KeyedRng, disk: KeyedRng) -> Weather {
+pub(super) fn weather(network: KeyedRng, disk: KeyedRng) -> FaultProfile {
     let least_ms = one_of(network.at(0), &[0, 1, 5]);
     let most_ms = least_ms + one_of(network.at(1), &[1, 5, 30, 120]);
     let slow = rate(network.at(2), 150);
     let commit_ms = one_of(disk, &[0, 1, 5, 40]);
-    Weather {
+    FaultProfile {
         latency: Range { min: Span::of_ms(least_ms), max: Span::of_ms(most_ms) },
         slow: Slow {
             permille: slow,
@@ -171,7 +173,7 @@ fn weather(network: KeyedRng, disk: KeyedRng) -> Weather {
     }
 }
 
-fn clock(chance: KeyedRng, node: u64) -> ClockError {
+pub(super) fn clock(chance: KeyedRng, node: u64) -> ClockError {
     if chance.at(100).permille(400) {
         return ClockError::default();
     }
@@ -185,7 +187,6 @@ pub(super) fn step(at_ms: u64, on: u64, verb: Verb) -> Step {
 /// Draws faults from the families that are on. If any family is on there are at least `LEAST` faults, so that some of
 /// them coincide.
 pub(super) fn faults(chance: KeyedRng, nodes: u64) -> Vec<Step> {
-    const FAMILIES: u64 = 14;
     const LEAST: u64 = 6;
     let on: Vec<u64> = (0..FAMILIES).filter(|family| chance.at(*family).permille(350)).collect();
     if on.is_empty() {
@@ -281,7 +282,7 @@ pub(super) fn groups(chance: KeyedRng, nodes: u64) -> Vec<Vec<String>> {
 /// Keeps two clocks from jumping by nearly the same large amount, by reversing the direction of one jump. Clocks with
 /// the same error confirm each other. If they are the majority, no node can notice the error, and their changes win
 /// conflicts until the true time reaches their timestamps.
-fn set_apart(steps: &mut [Step]) {
+pub(super) fn set_apart(steps: &mut [Step]) {
     let mut taken: Vec<i64> = Vec::new();
     for step in steps {
         let Verb::StepClock(StepClock { by: Shift(by_ms), .. }) = &mut step.verb else { continue };

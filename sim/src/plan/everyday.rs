@@ -5,7 +5,7 @@ use super::draw::one_of;
 use super::names::name;
 use super::verb::*;
 use super::{Act, ClockError, Codes, KeyedRng, On, Plan, Shift, Span, Start, Step, What};
-use crate::errands::{App, Task, Who};
+use crate::scripts::{App, Task, Who};
 
 const EVERYDAY: u64 = 17;
 const ERRANDS: u64 = 40;

@@ -17,11 +17,14 @@ mod draw;
 mod everyday;
 mod everyday_http;
 mod expect;
+mod fault_profile;
+mod fault_schedule;
 mod full_disk;
 mod hints;
 mod invited;
 mod linked;
 mod membership;
+mod mixed;
 mod names;
 mod orderly;
 mod outages;
@@ -34,7 +37,6 @@ mod smaller;
 mod step;
 mod summary;
 pub mod verb;
-mod weather;
 mod workload;
 mod write;
 
@@ -50,16 +52,20 @@ pub use draw::{draw, draw_for};
 pub use everyday::{MEET_MS, draw_everyday};
 pub use everyday_http::draw_everyday_http;
 pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs, TokenIs};
+#[doc(hidden)]
+pub use fault_profile::FaultProfile as Weather;
+pub use fault_profile::{ClockError, FaultProfile, Range, Slow};
+pub use mixed::draw_mixed;
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;
 pub use read::PlanError;
+pub(crate) use recovery::draw_recoveries;
 pub use settings::{Callers, Codes, Gossip, Link, Tokens};
 pub use step::Step;
 #[doc(hidden)]
 pub use symbolon_engine::Chance;
 pub use symbolon_engine::{KeyedRng, Shift, Span};
 pub use verb::Verb;
-pub use weather::{ClockError, Range, Slow, Weather};
 
 /// The most nodes that a plan may ask for.
 pub const MAX_NODES: usize = 100;
@@ -92,6 +98,9 @@ pub struct Plan {
     /// much faster. Errands require them, because they sign with them and verify thousands of signatures.
     #[serde(default, skip_serializing_if = "is_default")]
     pub real_cryptography: bool,
+    /// Whether nodes in turmoil mode store their data with the production SQLite code.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub sqlite: bool,
     #[serde(skip)]
     pub origin: patterns::Origin,
     #[serde(with = "names::nodes")]
@@ -99,6 +108,9 @@ pub struct Plan {
     /// Whether the nodes are a cluster at the beginning.
     #[serde(default, skip_serializing_if = "is_default")]
     pub start: Start,
+    /// Whether the cluster has a cluster key even if no step admits or expels a node.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cluster_key: bool,
     /// Nodes that do not run until a step starts them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
@@ -130,7 +142,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "is_default")]
     pub callers: Callers,
     #[serde(default, rename = "faults", alias = "weather", skip_serializing_if = "is_default")]
-    pub weather: Weather,
+    pub weather: FaultProfile,
     /// The error of each inaccurate clock, by node name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub clocks: BTreeMap<String, ClockError>,
@@ -179,9 +191,11 @@ impl Plan {
             forgiving: false,
             patterns: false,
             real_cryptography: false,
+            sqlite: false,
             origin: patterns::Origin::default(),
             nodes: names::numbered(nodes),
             start: Start::default(),
+            cluster_key: false,
             absent: Vec::new(),
             newcomers: Vec::new(),
             uninvited: Vec::new(),
@@ -193,7 +207,7 @@ impl Plan {
             tokens: Tokens::default(),
             link: Link::default(),
             callers: Callers::default(),
-            weather: Weather::default(),
+            weather: FaultProfile::default(),
             clocks: BTreeMap::new(),
             acts: Vec::new(),
         }
@@ -226,6 +240,11 @@ impl Plan {
         self.steps().any(|step| matches!(step.verb, Verb::Errand(_)))
     }
 
+    /// Whether the plan has operations of the mixed workload.
+    pub fn has_workload(&self) -> bool {
+        self.steps().any(|step| matches!(step.verb, Verb::Perform(_)))
+    }
+
     pub fn place(&self, name: &str) -> Option<usize> {
         self.nodes.iter().position(|node| node == name)
     }
@@ -254,7 +273,10 @@ impl Plan {
 
     /// Whether the cluster has a cluster key, which it needs to admit and expel nodes.
     pub fn has_cluster_key(&self) -> bool {
-        !self.newcomers.is_empty() || self.expels()
+        self.cluster_key
+            || !self.newcomers.is_empty()
+            || self.expels()
+            || self.steps().any(|step| matches!(step.verb, Verb::Leave(_)))
     }
 
     /// Whether a step expels a node.
@@ -265,6 +287,19 @@ impl Plan {
     /// Whether a node is a member, which means that the other nodes pin it.
     pub fn invites(&self, place: usize) -> bool {
         !self.uninvited.contains(&self.nodes[place])
+    }
+
+    /// How long a node may take to serve while faults persist, in milliseconds. Waits for unreachable peers and their
+    /// clock votes end after two heartbeats, each followed by a failed round, and then the node tries its peers again.
+    pub fn recovery_ms(&self) -> u64 {
+        let gossip = self.gossip.config();
+        2_500 + (2 * (gossip.heartbeat + gossip.interval) + 3 * gossip.round_timeout).as_millis() as u64
+    }
+
+    /// The time that a transfer of this many cells takes beyond one round, in milliseconds.
+    pub fn transfer_ms(&self, cells: usize) -> u64 {
+        let round_ms = 2 * (self.weather.latency.max.ms() + self.weather.commit.max.ms());
+        (cells / self.gossip.config().part_cells.max(1)) as u64 * round_ms
     }
 
     /// How long the healed nodes may take to agree, in milliseconds. Lost rounds have to time out, the next ones wait

@@ -5,7 +5,9 @@ use super::draw::{AUDITOR, one_of, rate};
 use super::expect::Expect;
 use super::names::name;
 use super::verb::*;
-use super::{Act, ClockError, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Step, Tokens, Weather, What};
+use super::{
+    Act, ClockError, FaultProfile, Gossip, KeyedRng, On, Plan, Range, Shift, Slow, Span, Step, Tokens, What,
+};
 
 const CLIENTS: u64 = 5;
 const SCOPES: u64 = 3;
@@ -49,9 +51,9 @@ pub fn draw_orderly(seed: u64) -> Plan {
     plan
 }
 
-fn weather(chance: KeyedRng) -> Weather {
+fn weather(chance: KeyedRng) -> FaultProfile {
     let slow = rate(chance.at(0), 100);
-    Weather {
+    FaultProfile {
         latency: Range { min: Span::of_ms(1), max: Span::of_ms(one_of(chance.at(1), &[1, 10, 40])) },
         slow: Slow { permille: slow, up_to: Span::of_ms(if slow == 0 { 0 } else { 200 }) },
         lost_requests: rate(chance.at(2), 200),

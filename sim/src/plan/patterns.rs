@@ -6,8 +6,8 @@
 use symbolon_engine::RunMode;
 
 use super::{Plan, Verb, What};
-use crate::worlds::quick::{self, Planted};
-use crate::worlds::whole;
+use crate::worlds::core_mode::{self, Planted};
+use crate::worlds::turmoil_mode;
 
 /// The simulation that a plan was generated for. The names that its patterns resolve to depend on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,8 +66,8 @@ impl Plan {
         }
         let Origin { is_turmoil, planted } = self.origin;
         let verdict = match is_turmoil {
-            true => whole::play(self, planted, RunMode::Plain).verdict,
-            false => quick::play(self, planted, RunMode::Plain).0,
+            true => turmoil_mode::play(self, planted, RunMode::Plain).verdict,
+            false => core_mode::play(self, planted, RunMode::Plain).0,
         };
         self.acts.clone_from(&verdict.plan.acts);
         self.patterns = false;

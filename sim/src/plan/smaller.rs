@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use symbolon_engine::Failure;
 
-use super::{Gossip, On, Plan, Span, Tokens, Verb, Weather, What, dependencies, summary};
+use super::{FaultProfile, Gossip, On, Plan, Span, Tokens, Verb, What, dependencies, summary};
 
 impl symbolon_engine::Plan for Plan {
     fn read(file: &str, text: &str) -> Result<Plan, String> {
@@ -55,7 +55,7 @@ impl symbolon_engine::Plan for Plan {
 
     fn simplifications() -> &'static [fn(&mut Plan)] {
         &[
-            |plan| plan.weather = Weather::default(),
+            |plan| plan.weather = FaultProfile::default(),
             |plan| plan.weather.slow = Default::default(),
             |plan| plan.weather.lost_requests = 0,
             |plan| plan.weather.lost_replies = 0,
@@ -64,7 +64,7 @@ impl symbolon_engine::Plan for Plan {
             |plan| plan.weather.corrupt = 0,
             |plan| plan.weather.truncated = 0,
             |plan| plan.weather.bandwidth = 0,
-            |plan| plan.weather.commit = Weather::default().commit,
+            |plan| plan.weather.commit = FaultProfile::default().commit,
             |plan| plan.clocks.clear(),
             |plan| plan.heals.clear(),
             |plan| plan.uninvited.clear(),

@@ -17,8 +17,8 @@ use symbolon_core::state::Statement;
 pub use symbolon_core::testkit::ADMINS;
 
 use super::client::api::{Api, Client, Session};
+use super::core_mode::Asker;
 use super::names::Names;
-use super::quick::Asker;
 use crate::plan::verb::{self, DeviceCall, DeviceCodes, PasswordLink, PasswordLinkCall};
 
 /// A call that a step makes to a node.

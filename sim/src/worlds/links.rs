@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::plan::Weather;
+use crate::plan::FaultProfile;
 
 /// A list of directed links, each as the indices of its sender and its receiver.
 pub type Links = Vec<(usize, usize)>;
@@ -14,7 +14,7 @@ pub struct Busy(BTreeMap<(usize, usize), u64>);
 impl Busy {
     /// Queues a message on a link, and returns the time until it is transmitted, including the wait for earlier
     /// messages. The time is 0 if the weather sets no bandwidth limit.
-    pub fn wait_ms(&mut self, link: (usize, usize), bytes: usize, weather: &Weather, at_ms: u64) -> u64 {
+    pub fn wait_ms(&mut self, link: (usize, usize), bytes: usize, weather: &FaultProfile, at_ms: u64) -> u64 {
         if weather.bandwidth == 0 {
             return 0;
         }

@@ -1,8 +1,9 @@
-//! The worlds in which a plan can run: `quick` simulates bare replicas, `whole` runs production nodes on a simulated
-//! network, and `live` runs real processes.
+//! The modes in which a plan can run: core mode simulates bare replicas, turmoil mode runs production nodes on a
+//! simulated network, and live mode runs real processes.
 
 mod calls;
 pub mod client;
+pub mod core_mode;
 pub mod lies;
 mod links;
 pub mod live;
@@ -11,11 +12,10 @@ mod names;
 mod nodes;
 mod outages;
 mod planted;
-pub mod quick;
 pub mod simulated;
 pub(crate) mod stage;
+pub mod turmoil_mode;
 mod weather;
-pub mod whole;
 
 pub use calls::{
     ADMINS, Ask, CALLBACK, Call, Heard, LISTENER, Order, authorization_query, code_in, present, redemption,
@@ -28,6 +28,8 @@ pub use nodes::Nodes;
 pub use stage::{Run, Stage};
 pub use symbolon_engine::Step;
 
+#[doc(hidden)]
+pub use self::{core_mode as quick, turmoil_mode as whole};
 pub use crate::plan::verb::{DeviceCall, PasswordLink, PasswordLinkCall, polling};
 use crate::plan::{Plan, Verb, What};
 

@@ -9,8 +9,8 @@ use tokio::sync::Mutex;
 
 use super::calls::Heard;
 use super::client::api::{Client, Session};
-use crate::errands::Ledger;
 use crate::plan::verb::{Applicant, DeviceCodes, Name, NodeInvitation, PasswordLink, Verb};
+use crate::scripts::Ledger;
 
 /// The clients, tokens, sessions and keys of a run, by the names that the plan gives them.
 #[derive(Default)]
@@ -36,6 +36,7 @@ pub struct Names {
     used_links: BTreeMap<String, usize>,
     /// The ledger of credentials that errands keep. One errand at a time holds it.
     pub ledger: Arc<Mutex<Ledger>>,
+    pub workload: crate::workload::Workload,
     /// The wrapping keys that steps have set, by their names in the plan.
     pub keys: BTreeMap<String, [u8; 32]>,
     /// The signing key that the present step withdraws: the one with which the named node signs now.

@@ -13,20 +13,15 @@ use symbolon_core::config::{Config, StaticUser, Without};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::Crypto;
 use symbolon_core::replica::{Recovered, Row, Table};
-use symbolon_core::state::{
-    Alias, AliasOwner, ApiToken, AppPassword, AppliedMark, Capability, ClusterPolicies, Enrolments, EntryKind,
-    FactorResets, FilePolicyStart, FormerSubjects, InvitationUse, Member, Ownership, PasskeyHandle, RESTRICTIONS,
-    SiteLogo, Statement, StatementKind, StoredSection, SubjectOwner, TotpKey, UserInvitation,
-};
-use symbolon_core::state::{AppCertificates, SamlCertificate};
+use symbolon_core::state::{Capability, EntryKind, RESTRICTIONS, Release, Statement, StatementKind, TABLE};
 use symbolon_core::testkit::{self, Disk};
 use symbolon_core::time::{Now, Tick, Wall};
 use symbolon_core::wire::row;
 use symbolon_engine::faults::{self, Backups};
 
 use super::names::Names;
-use crate::errands;
-use crate::plan::{KeyedRng, Plan, Verb};
+use crate::plan::{ClockError, KeyedRng, Plan, Verb};
+use crate::{scripts, workload};
 
 /// The wall clock time at which every run begins, in Unix milliseconds. Purge marks advance five seconds later, while
 /// faults are injected, so that some clocks are stepped across them.
@@ -46,7 +41,13 @@ pub fn config(plan: &Plan, place: usize, cluster: &str, scheme: &str) -> Config 
         ..testkit::config(cluster, &plan.nodes[place], scheme)
     };
     if plan.has_errands() {
-        errands::configure(&mut config);
+        scripts::configure(&mut config);
+    } else if plan.has_workload() {
+        workload::configure(&mut config);
+        // Recipes require RS256.
+        if plan.steps().any(|step| matches!(&step.verb, Verb::Perform(it) if it.name == "connect-recipe")) {
+            config.tokens.id_token_algorithms.insert(symbolon_core::crypto::JwsAlgorithm::Rs256);
+        }
     }
     if plan.steps().any(|step| revokes_file_user(&step.verb)) {
         let (name, password_hash) = (FILE_USER.into(), crate::plan::verb::sent_password(FILE_PASSWORD));
@@ -69,26 +70,8 @@ fn missing_features(plan: &Plan, place: usize) -> Without {
     let mut without = Without::default();
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
-        without.collections.insert(FactorResets::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::ImportedPassword::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::ImportedSecret::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::ImportMarker::COLLECTION.0);
-        without.collections.insert(symbolon_core::state::AppOrigin::COLLECTION.0);
-        without.collections.extend([StoredSection::COLLECTION.0, SiteLogo::COLLECTION.0]);
-        without.collections.extend([Ownership::COLLECTION.0, AppliedMark::COLLECTION.0]);
-        let policies = [ClusterPolicies::COLLECTION, FilePolicyStart::COLLECTION, Enrolments::COLLECTION];
-        without.collections.extend(policies.map(|collection| collection.0));
-        without.collections.extend([ApiToken::COLLECTION.0, symbolon_core::state::status::API_TOKENS.0]);
-        without.collections.extend([AppPassword::COLLECTION.0, symbolon_core::state::status::APP_PASSWORDS.0]);
-        without.collections.extend([Alias::COLLECTION.0, AliasOwner::COLLECTION.0]);
-        without.collections.extend([UserInvitation::COLLECTION.0, InvitationUse::COLLECTION.0]);
-        without.collections.insert(symbolon_core::state::McpServerMark::COLLECTION.0);
-        let imported =
-            [FormerSubjects::COLLECTION, SubjectOwner::COLLECTION, TotpKey::COLLECTION, PasskeyHandle::COLLECTION];
-        without.collections.extend(imported.map(|collection| collection.0));
-        let saml = [SamlCertificate::COLLECTION, AppCertificates::COLLECTION];
-        without.collections.extend(saml.map(|collection| collection.0));
-        without.collections.insert(symbolon_core::state::status::SAML_CERTIFICATES.0);
+        let newer = TABLE.iter().filter(|kind| kind.since > Release::Commit12eaf8d);
+        without.collections.extend(newer.map(|kind| kind.collection.0));
         without.entries.insert(EntryKind::RETIRED_KEY.0);
     }
     if plan.is_older(place) {
@@ -147,9 +130,12 @@ fn matches_salted_sha256(password: &str, hash: &str) -> bool {
 /// Does a job of the blocking pool synchronously. Directory lookups go to the fake directory of the errands.
 pub fn work(work: Work) -> Worked {
     match work {
-        Work::AskDirectory(inquiry) => Worked::Attested(errands::directory(&inquiry)),
+        Work::AskDirectory(inquiry) => Worked::Attested(scripts::directory(&inquiry)),
         Work::Fetch { address, .. } => {
-            Worked::Fetched { text: errands::client_document(&address), address, is_fresh: true }
+            Worked::Fetched { text: scripts::client_document(&address), address, is_fresh: true }
+        }
+        Work::Call(call) => {
+            Worked::Called { text: workload::provider_response(&call), address: call.address, is_new: true }
         }
         // Imported hashes are real, because the node refuses any other.
         Work::VerifyPassword { password, hash } if hash.starts_with(SALTED_SHA256) => {
@@ -170,40 +156,65 @@ pub fn bytes<const N: usize>(chance: KeyedRng) -> [u8; N] {
 
 /// The clocks of a node: an exact monotonic clock, and a wall clock that may be wrong. It dereferences to the latter.
 #[derive(Clone, Copy)]
-pub struct Clock(faults::Clock);
+pub struct Clock {
+    wall: faults::Clock,
+    error: ClockError,
+}
 
 impl Clock {
     /// The clock of a node at the beginning.
     pub fn new(plan: &Plan, place: usize) -> Clock {
         let error = plan.clocks.get(&plan.nodes[place]).copied().unwrap_or_default();
-        Clock(faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm))
+        Clock { wall: faults::Clock::new(EPOCH_MS, error.offset.0, error.ppm), error }
     }
 
     /// The readings of the node's clocks at this true time.
     pub fn now(&self, at_ms: u64) -> Now {
-        Now { tick: Tick(at_ms), wall: Wall(self.0.read(at_ms)) }
+        Now { tick: Tick(at_ms), wall: Wall(self.wall.read(at_ms)) }
+    }
+
+    /// Advances the wall clock of a stopped node permanently.
+    pub fn skip(&mut self, span_ms: u64) {
+        self.error.offset.0 += span_ms as i64;
+        let steps = self.wall.steps;
+        self.wall = faults::Clock::new(EPOCH_MS, self.error.offset.0, self.error.ppm);
+        self.wall.steps = steps;
+    }
+
+    /// Ends any fault because the node starts, perhaps with a new error.
+    pub fn boot(&mut self, error_ms: Option<i64>) {
+        self.wall.end_fault(None);
+        if let Some(error_ms) = error_ms {
+            self.wall.step(error_ms);
+        }
+    }
+
+    /// The number of the latest fault, while the wall clock has one.
+    pub fn fault(&self) -> Option<u64> {
+        let mut corrected = self.wall;
+        corrected.end_fault(None).then_some(self.wall.steps)
     }
 
     /// Offsets the wall clock by `by_ms`, in place of any earlier step. Returns the number of this fault.
     pub fn step(&mut self, by_ms: i64) -> u64 {
-        self.0.step(by_ms)
+        self.wall.step(by_ms)
     }
 
     /// Stops the wall clock. Returns the number of this fault.
     pub fn freeze(&mut self, at_ms: u64) -> u64 {
-        self.0.freeze(at_ms)
+        self.wall.freeze(at_ms)
     }
 
     /// Ends the faults of the wall clock. Given the number of a fault, this does nothing if a later fault has happened.
     /// Returns whether the clock changes.
     pub fn right(&mut self, step: Option<u64>) -> bool {
-        self.0.end_fault(step)
+        self.wall.end_fault(step)
     }
 }
 
 impl Default for Clock {
     fn default() -> Clock {
-        Clock(faults::Clock::new(EPOCH_MS, 0, 0))
+        Clock { wall: faults::Clock::new(EPOCH_MS, 0, 0), error: ClockError::default() }
     }
 }
 
@@ -211,13 +222,13 @@ impl Deref for Clock {
     type Target = faults::Clock;
 
     fn deref(&self) -> &faults::Clock {
-        &self.0
+        &self.wall
     }
 }
 
 impl DerefMut for Clock {
     fn deref_mut(&mut self) -> &mut faults::Clock {
-        &mut self.0
+        &mut self.wall
     }
 }
 
@@ -259,6 +270,13 @@ impl Stored {
             meta.put_back(made).ok()
         });
         self.apply(marked.into_iter().collect());
+    }
+
+    /// Replaces everything by a backup, including the list of members, as `symbolon restore` does on a new machine.
+    pub fn restore_members(&mut self, backup: &str) {
+        self.rows = self.copies.replacement(Some(backup)).unwrap_or_default();
+        let meta = testkit::rows(&self.rows).find(|row| row.table == Table::Meta);
+        self.apply(meta.and_then(|meta| meta.with_restored_members().ok()).into_iter().collect());
     }
 
     /// Cuts one row in half, and returns what remains of it.

@@ -3,7 +3,7 @@
 use symbolon_engine::faults::MessageRates;
 
 use crate::plan::verb::flip;
-use crate::plan::{KeyedRng, Weather};
+use crate::plan::{FaultProfile, KeyedRng};
 
 /// The delay and the faults that were drawn for one message.
 pub struct MessageFaults {
@@ -20,7 +20,7 @@ pub struct MessageFaults {
 }
 
 /// The weather as the engine's rates, with `lost` as the loss rate in permille. With `is_calm`, only latency applies.
-pub fn message_rates(weather: &Weather, lost: u64, is_calm: bool) -> MessageRates {
+pub fn message_rates(weather: &FaultProfile, lost: u64, is_calm: bool) -> MessageRates {
     let rates = MessageRates {
         latency_ms: (weather.latency.min.ms(), weather.latency.max.ms()),
         slow_permille: weather.slow.permille,
@@ -33,7 +33,7 @@ pub fn message_rates(weather: &Weather, lost: u64, is_calm: bool) -> MessageRate
 
 impl MessageFaults {
     /// Draws the fate of a message, with `lost` as the loss rate in permille. With `is_calm`, only latency applies.
-    pub fn of(weather: &Weather, lost: u64, is_calm: bool, chance: KeyedRng) -> MessageFaults {
+    pub fn of(weather: &FaultProfile, lost: u64, is_calm: bool, chance: KeyedRng) -> MessageFaults {
         let rough = |at: u64, rate: u64| rate > 0 && !is_calm && chance.at(at).permille(rate);
         let delivery = message_rates(weather, lost, is_calm).draw(chance);
         MessageFaults {

@@ -76,7 +76,8 @@ const TESTBED: Layers = &[
     &["report", "simulation"],
     &["guidance", "mutants"],
     &["worlds"],
-    &["checks", "errands"],
+    &["workload"],
+    &["checks", "scripts"],
     &["history"],
     &["model"],
     &["plan"],
@@ -97,10 +98,11 @@ const ENGINE_LAYERS: Layers = &[
 /// The only imports that run upwards, all in the testbed. A verb is one file, so it names the calls that it makes in a
 /// world, and whatever judges a run reads these calls.
 const UPWARDS: &[(&str, &[&str])] = &[
-    ("sim/src/plan", &["worlds", "checks", "errands"]),
+    ("sim/src/plan", &["worlds", "checks", "scripts", "workload"]),
     ("sim/src/model", &["worlds", "history"]),
     ("sim/src/checks", &["worlds"]),
-    ("sim/src/errands", &["worlds"]),
+    ("sim/src/scripts", &["worlds"]),
+    ("sim/src/workload", &["worlds"]),
 ];
 
 /// A name with `::` is a module that is layered separately from its folder.
@@ -146,7 +148,7 @@ const PARTS: &str = "core/src/replica/parts/";
 const ENGINE: &str = "sim/engine/";
 
 /// The only module that uses the simulated network, and that runs the node inside the testbed.
-const WHOLE: &str = "sim/src/worlds/whole";
+const WHOLE: &str = "sim/src/worlds/turmoil_mode";
 
 fn core_layers(sources: &[Source]) -> Vec<Finding> {
     forbidden_imports(sources, "core/src/", |room| {
@@ -241,9 +243,12 @@ fn kept_in_place(sources: &[Source]) -> Vec<Finding> {
             findings.extend(lines.map(|line| Finding::new(&source.path, line, &wrong, right)));
         };
         if !source.path.strip_prefix(WHOLE).is_some_and(|rest| rest.starts_with(['/', '.'])) {
-            refuse("turmoil", "only sim/src/worlds/whole knows the simulated network");
+            refuse("turmoil", "only sim/src/worlds/turmoil_mode knows the simulated network");
             if source.path.starts_with("sim/") {
-                refuse("symbolon_server", "only sim/src/worlds/whole runs a node; all others use it from outside");
+                refuse(
+                    "symbolon_server",
+                    "only sim/src/worlds/turmoil_mode runs a node; all others use it from outside",
+                );
             }
         }
         if !source.path.contains("/tests/") {
@@ -391,10 +396,10 @@ fn an_import_between_http_and_store_is_found() {
 #[test]
 fn a_crate_out_of_place_is_found() {
     let quick = Source::new("sim/src/worlds/quick.rs", "use turmoil::Builder;\n");
-    let whole = Source::new("sim/src/worlds/whole/net.rs", "use turmoil::Builder;\n");
-    let wholesale = Source::new("sim/src/worlds/wholesale.rs", "\nuse turmoil::Builder;\n");
+    let whole = Source::new("sim/src/worlds/turmoil_mode/net.rs", "use turmoil::Builder;\n");
+    let wholesale = Source::new("sim/src/worlds/turmoil_modes.rs", "\nuse turmoil::Builder;\n");
     let bench = Source::new("sim/src/bench/mod.rs", "use symbolon_server::runtime::node::Node;\n");
-    let ports = Source::new("sim/src/worlds/whole/host.rs", "use symbolon_server::runtime::ports::Ports;\n");
+    let ports = Source::new("sim/src/worlds/turmoil_mode/host.rs", "use symbolon_server::runtime::ports::Ports;\n");
     let program = Source::new("node/src/main.rs", "symbolon_node::cli::main()\n");
     let timeline = Source::new("sim/src/timeline.rs", "\n\ninsta::assert_snapshot!(x);\n");
     let test = Source::new("sim/tests/convergence.rs", "insta::assert_snapshot!(x);\n");

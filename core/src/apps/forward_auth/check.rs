@@ -146,6 +146,16 @@ pub fn check<'a>(
     app: &str,
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> Outcome<Verdict> {
+    let skips_availability = mutants::on(Mutant::SiteCheckWhileStale);
+    mutants::beside(Mutant::AnswersBehind, skips_availability, || decide(on, admissions, app, headers))
+}
+
+fn decide<'a>(
+    on: &Context<'_>,
+    admissions: &Admissions,
+    app: &str,
+    headers: impl Iterator<Item = (&'a str, &'a [u8])>,
+) -> Outcome<Verdict> {
     let request = ProxyRequest::read(headers).filter(|request| request.method.is_some() && request.uri.is_some());
     let Some(request) = &request else { return Outcome::answer(Verdict::Refused(CheckResult::BadRequest)) };
     let (site, client) = match site_of_app(on, app, request) {

@@ -2,7 +2,8 @@
 
 use super::{Letter, Link, LinkPurpose, Maker};
 use crate::ask::{Context, Outcome, Question};
-use crate::state::{Client, View};
+use crate::mutants::{self, Mutant};
+use crate::state::{Activity, Client, View};
 
 /// Makes a link for a user who forgot their password, if they may help themselves: they have a verified address, and a password here or no way to
 /// sign in yet. Administrators need the help of another administrator, and users of a directory or another provider have no password here.
@@ -40,6 +41,10 @@ pub(super) fn may_help_themselves(view: &View, user: &str) -> bool {
 /// No peer is asked: the delay would reveal whether a user exists.
 fn link_for(on: &Context<'_>, typed: &str, app: Option<&str>) -> Option<Forgotten> {
     let view = on.state;
+    // Stale data may contain an address that is no longer the user's.
+    if !view.may(Activity::Issue(on.now)) && !mutants::on(Mutant::StaleNodeMailsLinks) {
+        return None;
+    }
     let name = view.find_user(typed)?;
     let user = view.user(&name).filter(|user| !user.is_disabled && may_help_themselves(view, &name))?;
     let email = user.profile.verified_address()?.to_owned();

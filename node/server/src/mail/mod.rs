@@ -8,6 +8,7 @@ mod smtp;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use symbolon_core::mutants::{self, Mutant};
 
 use tokio::sync::{Semaphore, oneshot};
 
@@ -120,7 +121,8 @@ impl Mailer {
                 if let Some(first) = first.take() {
                     first.send(outcome == Some("failed")).ok();
                 }
-                let Some(pause) = pauses.next().filter(|_| outcome.is_none()) else {
+                let Some(pause) = pauses.next().filter(|_| outcome.is_none() && !mutants::on(Mutant::MailNotRetried))
+                else {
                     return waiting.end(outcome.unwrap_or("failed"), &problem);
                 };
                 let (to, problem, again_in) = (&waiting.to, blurred(&problem), pause.as_secs());

@@ -22,7 +22,7 @@ pub const MAX_ATTEMPTS: usize = 8;
 /// The name cannot be resolved, or every attempt failed; the error is then that of the last one.
 pub async fn connect(host: impl ToSocketAddrs) -> io::Result<TcpStream> {
     let addresses = lookup_host(host).await?.collect();
-    let stream = race(alternate_families(addresses)).await?;
+    let stream = race(alternate_families(addresses), TcpStream::connect).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
 }
@@ -37,11 +37,18 @@ fn alternate_families(addresses: Vec<SocketAddr>) -> VecDeque<SocketAddr> {
     ranked.into_iter().map(|(_, address)| address).collect()
 }
 
-async fn race(mut untried: VecDeque<SocketAddr>) -> io::Result<TcpStream> {
+/// Calls `dial` for each address in turn, with overlapping attempts, and returns the first connection.
+///
+/// # Errors
+/// There is no address, or every attempt failed.
+pub async fn race<A, S, F>(mut untried: VecDeque<A>, dial: impl Fn(A) -> F) -> io::Result<S>
+where
+    F: Future<Output = io::Result<S>>,
+{
     let mut attempts = VecDeque::new();
     let mut error = io::Error::new(io::ErrorKind::InvalidInput, "could not resolve to any address");
     loop {
-        attempts.extend(untried.pop_front().map(|address| Box::pin(TcpStream::connect(address))));
+        attempts.extend(untried.pop_front().map(|address| Box::pin(dial(address))));
         if attempts.len() > MAX_ATTEMPTS {
             attempts.pop_front();
         }

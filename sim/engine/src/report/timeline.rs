@@ -73,11 +73,12 @@ pub fn timeline(history: &History, detail: Detail) -> String {
 }
 
 /// Renumbers the states of a history, so that the letters begin with A when the plan begins. The many states through
-/// which nodes pass while they start get the last letters, and a change to that phase does not shift all others.
+/// which nodes pass at startup and in routine events get the last letters, so that they do not shift all others.
 pub fn renumber_states(history: &mut History) {
-    let (startup, later) = history.entries.split_at(beginning(history).saturating_sub(1));
+    let summary = history.entries[..beginning(history)].iter().rposition(|entry| is_usual(&entry.kind));
+    let shown = history.entries[summary.unwrap_or(0)..].iter().filter(|entry| is_usual(&entry.kind));
     let mut numbers: BTreeMap<usize, usize> = BTreeMap::new();
-    for state in later.iter().chain(startup).flat_map(|entry| entry.states.iter().flatten()) {
+    for state in shown.chain(&history.entries).flat_map(|entry| entry.states.iter().flatten()) {
         let next = numbers.len();
         numbers.entry(*state).or_insert(next);
     }

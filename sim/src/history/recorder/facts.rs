@@ -5,7 +5,7 @@ use symbolon_core::fault::Reject;
 use symbolon_core::replica::Fact;
 
 use super::Recorder;
-use crate::history::{Kind, Place, Weight};
+use crate::history::{Kind, Place, Weight, names};
 
 /// Reasons for not being ready that every node reports while it starts, and that are therefore no news.
 const BEGINNING: &[&str] = &["starting", "no_signing_key", "no_wrapping_key", "catching_up"];
@@ -49,9 +49,7 @@ impl Recorder {
             Fact::KeyStage { kid, stage } => return self.key_stage(node, kid, stage),
             Fact::WrappingKey { id, how } => return self.wrapping_key(node, id, how),
             Fact::Dropped { cells } => routine(format!("drop {cells} empty {}", plural(*cells, "cell", "cells"))),
-            Fact::Diverged { with } => {
-                alarm(format!("has the same changes as {}, but a different digest", self.named(*with)))
-            }
+            Fact::Diverged { with } => alarm(self.divergence(node, *with)),
             Fact::Restored { from, ops } => {
                 let from = self.book.history.node(self.place(*from));
                 let changes = if *ops == 1 { "a change" } else { &format!("{ops} changes") };
@@ -82,11 +80,21 @@ impl Recorder {
         self.entry(Some(node), kind);
     }
 
+    fn divergence(&self, node: usize, with: NodeId) -> String {
+        let view = |node: usize| self.nodes.get(node)?.view.as_deref();
+        let cell = view(node).zip(view(self.place(with))).and_then(|(one, other)| names::differing_cell(one, other));
+        let cell = cell.map_or(String::new(), |cell| format!(": they differ in {}", self.translate(&cell)));
+        format!("has the same changes as {}, but a different digest{cell}", self.named(with))
+    }
+
     fn wrapping_key(&mut self, node: usize, id: &str, how: &str) {
         let place = self.names.of("wrapping key", id);
         let what = format!("{} is {how}", self.names.name(place));
-        // A fetched key changes the node's state, and no other entry explains why.
-        let weight = if how == "fetched" { Weight::News } else { Weight::Routine };
+        // Every cluster exchanges keys as it forms. A fetch matters if a step set the key, or a fault may have delayed it.
+        let history = &self.book.history;
+        let is_notable = history.items.iter().any(|item| item.step.is_some() && item.about == [place])
+            || history.entries.iter().any(|entry| matches!(entry.kind, Kind::Step { fault: true, .. }));
+        let weight = if how == "fetched" && is_notable { Weight::News } else { Weight::Routine };
         self.book.entry(Some(node), Kind::Noted { what, weight }, vec![place]);
     }
 
@@ -114,6 +122,7 @@ impl Recorder {
 
     fn merged(&mut self, node: usize, from: NodeId, what: String, full: bool, way: u8) {
         let from = self.place(from);
+        self.attribute(node, from, way);
         let fresh = std::mem::take(&mut self.nodes[node].fresh);
         let brought = &self.nodes[node].brought;
         let messages = &self.book.history.messages;

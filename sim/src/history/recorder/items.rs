@@ -42,6 +42,8 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
         for one in entries(entry, &value).into_iter().filter(is_own) {
             if !recorder.known.contains_key(&one) {
                 let about = recorder.entry_subject(entry);
+                let name = recorder.names.name(about).to_owned();
+                recorder.names.replace(&format!("{entry:?}"), &name);
                 let what = recorder.done(|name| format!("end {name}"), about);
                 recorder.make(node, one, what, vec![about]);
             }
@@ -62,30 +64,39 @@ impl Recorder {
         let empty = symbolon_core::crdt::VersionVector::new();
         let held = before.as_ref().map_or(&empty, |before| before.cells.vector());
         let mut gained = Vec::new();
-        // A closed incarnation adds no new items.
-        let risen = view.cells.vector().changes_since(held).into_iter().filter(|(_, seq)| *seq < MAX_SEQ);
-        for (replica, seq) in risen {
-            let dots = (held.get(replica) + 1..=seq).map(|seq| Spreading::Op(Dot { replica, seq }));
-            gained.extend(dots.filter_map(|dot| self.known.get(&dot).copied()));
+        let history = &self.book.history;
+        let exists = |item: &Place| (0..self.ids.len()).any(|at| history.items[*item].is_held(at, Place::MAX));
+        for (replica, seq) in view.cells.vector().changes_since(held) {
+            let op = |seq| Spreading::Op(Dot { replica, seq });
+            let ops = self.known.range(op(held.get(replica) + 1)..).take_while(|(one, _)| **one <= op(seq));
+            // The vector of a closed incarnation also covers the changes that were lost with it.
+            gained.extend(ops.map(|(_, item)| *item).filter(|item| seq < MAX_SEQ || exists(item)));
         }
         let is_new = |id: &EntryId, value| before.as_ref().is_none_or(|before| before.entries.get(id) != Some(value));
         let news = view.entries.iter().filter(|(_, id, value)| is_new(id, value));
         let news = news.flat_map(|(_, id, value)| entries(*id, value));
-        gained.extend(news.filter_map(|one| self.known.get(&one).copied()));
+        gained.extend(news.flat_map(|one| self.items_in(one)));
         for record in view.nodes.values() {
             let version = before.as_ref().and_then(|before| Some(before.nodes.get(&record.node)?.version));
             if version != Some(record.version) {
                 gained.extend(self.known.get(&Spreading::Record(record.node, record.version)).copied());
             }
         }
+        self.nodes[node].unattributed.clear();
         for item in gained {
             if !self.book.history.items[item].is_held(node, self.book.history.entries.len()) {
                 self.hold(node, item, true);
                 self.nodes[node].fresh.push(item);
+                self.nodes[node].unattributed.push(item);
             }
         }
         self.book.holds(node, Some(state(view)));
         self.inspect_state(node);
+    }
+
+    /// The recorded items that a node has once it has this one.
+    pub(super) fn items_in(&self, one: Spreading) -> impl Iterator<Item = Place> + '_ {
+        self.known.range(one.covered()).map(|(_, item)| *item)
     }
 
     /// Records the items that a node held before a restart, and that are missing from its disk.
@@ -93,7 +104,10 @@ impl Recorder {
         let here = self.book.history.entries.len();
         let holds = |one: &Spreading| match one {
             Spreading::Op(dot) => view.cells.vector().knows(*dot),
-            Spreading::Entry(id, _) => view.entries.get(id).is_some_and(|value| entries(*id, value).contains(one)),
+            Spreading::Entry(id, _) => view
+                .entries
+                .get(id)
+                .is_some_and(|value| entries(*id, value).iter().any(|held| held.covered().contains(one))),
             Spreading::Record(node, version) => view.nodes.get(node).is_some_and(|record| record.version >= *version),
         };
         let gone = self
@@ -162,7 +176,8 @@ impl Recorder {
             Group::COLLECTION => self.names.bind(&format!("groups/{}", key.id), &format!("group {}", key.id)),
             WrappingKeyMeta::COLLECTION => self.names.of("wrapping key", &key.id),
             status::KEYS => self.names.of("key", &key.id),
-            _ => self.names.of("cell", &key.id),
+            // The ID may be an ordinary word, such as `all`, which must not be replaced in messages.
+            _ => self.names.known(&key.id).unwrap_or_else(|| self.names.of("cell", &format!("cell {}", key.id))),
         }
     }
 

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, TellRoster, WithdrawSigningKey};
+use symbolon_core::admin::{self, RotateSigningKey, SetWrappingKey, TellRoster, WithdrawSigningKey};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
 use symbolon_core::time::Wall;
@@ -36,6 +36,14 @@ pub struct SeedAll {
 pub struct Expel {
     #[serde(rename = "expel")]
     pub node: String,
+}
+
+/// The node leaves the cluster permanently. `heals` has to name all other nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Leave {
+    #[serde(rename = "leave")]
+    pub yes: Yes,
 }
 
 /// Each node of the step rotates its signing key.
@@ -100,6 +108,21 @@ impl Describe for Expel {
         let body = json!({ "statements": texts });
         let ask = Ask::operator(TellRoster(said.clone()), Method::POST, "/api/admin/members/statements", body);
         Some(ask.seen_as(Call::Expel { node, said }))
+    }
+}
+
+impl Describe for Leave {
+    fn action(&self) -> Action<'_> {
+        Action::new("leave the cluster").unreal(Some("live clusters have no cluster key"))
+    }
+
+    fn problem(&self, plan: &Plan, on: &On) -> Option<String> {
+        let heals = on.resolve(&plan.nodes).ok()?.into_iter().any(|node| plan.heals(node));
+        heals.then(|| "a node that leaves cannot heal; list only the other nodes in `heals`".into())
+    }
+
+    fn ask(&self, _: &Names) -> Option<Ask> {
+        Some(Ask::operator(admin::Leave, Method::POST, "/api/admin/members/leave", Value::Null))
     }
 }
 

@@ -8,7 +8,7 @@ use symbolon_core::oauth::{self, Allow, Authorization};
 
 use super::{Action, Describe};
 use crate::worlds::client::api::Client;
-use crate::worlds::quick::Asker;
+use crate::worlds::core_mode::Asker;
 use crate::worlds::{Ask, Call, Heard, Issued, Names, Session, authorization_query, code_in, redemption, refreshing};
 
 /// Gets a code for an app, with the session of a person.

@@ -4,8 +4,8 @@ use anyhow::bail;
 use serde::{Deserialize, Serialize};
 
 use super::{Action, Describe};
-use crate::errands::{self, App, Task, Transport, Who};
 use crate::plan::{On, Plan};
+use crate::scripts::{self, App, Task, Transport, Who};
 use crate::worlds::{Ask, Names};
 
 const SIMULATED_ONLY: &str =
@@ -35,7 +35,7 @@ impl Describe for Errand {
     fn ask(&self, names: &Names) -> Option<Ask> {
         Some(Ask::new(
             (self.clone(), names.ledger.clone()),
-            |replica, (errand, ledger)| errands::run(Transport::Core(replica), errand, ledger),
+            |replica, (errand, ledger)| scripts::run(Transport::Core(replica), errand, ledger),
             |_, _| async { bail!(SIMULATED_ONLY) },
         ))
     }

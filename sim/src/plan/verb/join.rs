@@ -18,8 +18,8 @@ use symbolon_core::wire::row;
 
 use super::{Action, Describe};
 use crate::plan::{On, Plan};
-use crate::worlds::quick::Asker;
-use crate::worlds::{Ask, Call, Heard, Names, Order, whole};
+use crate::worlds::core_mode::Asker;
+use crate::worlds::{Ask, Call, Heard, Names, Order, turmoil_mode};
 
 const SIMULATED_ONLY: Option<&str> = Some("live clusters have no cluster key");
 
@@ -181,6 +181,6 @@ impl Describe for Join {
     fn ask(&self, names: &Names) -> Option<Ask> {
         let (applicant, invitation) = (names.applicant.clone()?, names.invitations.get(&self.invitation)?.clone());
         let call = Call::Join { name: self.node.clone(), node: applicant.keys.node(), invitation: invitation.id() };
-        Some(Ask::new((applicant, invitation), join_core, whole::join).seen_as(call))
+        Some(Ask::new((applicant, invitation), join_core, turmoil_mode::join).seen_as(call))
     }
 }

@@ -13,12 +13,14 @@ mod code;
 mod device;
 mod disk;
 mod errand;
+mod host;
 mod hostile;
 mod join;
 mod link;
 mod network;
 mod outage;
 mod password_link;
+mod perform;
 mod plain;
 mod process;
 mod recovery;
@@ -41,12 +43,14 @@ pub use code::*;
 pub use device::*;
 pub use disk::*;
 pub use errand::*;
+pub use host::*;
 pub use hostile::*;
 pub use join::*;
 pub use link::*;
 pub use network::*;
 pub use outage::*;
 pub use password_link::*;
+pub use perform::*;
 pub use plain::*;
 pub use process::*;
 pub use recovery::*;
@@ -219,6 +223,7 @@ verbs! {
     "revoke-node-invitation" RevokeNodeInvitation Request,
     "join" Join Request,
     "expel" Expel Request,
+    "leave" Leave Request,
     "end-sessions" EndSessions Request,
     "end-everything" EndEverything Request,
     "add-user" AddUser Request,
@@ -256,11 +261,14 @@ verbs! {
     "rotate-key" RotateKey Request,
     "withdraw-key" WithdrawKey Request,
     "operation" Errand Request,
+    "perform" Perform Request,
     "traffic" Traffic Care,
     "wait" Wait Care,
     "partition" Partition Fault,
     "cut" Cut Fault,
     "clog" Clog Fault,
+    "slow-link" SlowLink Fault,
+    "silence" Silence Fault,
     "app-down" AppDown Fault,
     "heal" Heal Care,
     "kill" Kill Fault,
@@ -274,11 +282,15 @@ verbs! {
     "restore-backup" RestoreBackup Fault,
     "restore" Restore Fault,
     "accept-database" AcceptDatabase Command,
+    "resume-node" ResumeNode Command,
+    "fill-disk" FillDisk Fault,
     "slow-disk" SlowDisk Fault,
     "fail-disk" FailDisk Fault,
     "tear-disk" TearDisk Fault,
     "step-clock" StepClock Fault,
     "freeze-clock" FreezeClock Fault,
+    "boot-clock" BootClock Fault,
+    "skip-time" SkipTime Fault,
     "accept-clock" AcceptClock Command,
     "replay" Replay Fault,
     "forge" Forge Fault,

@@ -19,7 +19,7 @@ use super::session::signed_in;
 use super::{Action, Describe, Name, user};
 use crate::worlds::client::api::Api;
 use crate::worlds::client::browser::{Browser, between, goes_to};
-use crate::worlds::quick::Asker;
+use crate::worlds::core_mode::Asker;
 use crate::worlds::{Ask, Call, Heard, Names, Session, simulated};
 
 /// Makes an invitation, which is a link by which a user sets their first password.

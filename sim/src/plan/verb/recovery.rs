@@ -1,8 +1,8 @@
-//! The commands with which an operator recovers a node: `symbolon restore` and `symbolon node accept-database`.
+//! The commands with which an operator recovers a node: `restore`, `node accept-database` and `node resume`.
 
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Describe, Verb, Yes, lasting};
+use super::{Action, Describe, Name, Verb, Yes, lasting};
 use crate::checks::RecoveryStep;
 use crate::plan::Span;
 use crate::worlds::stage::recovery;
@@ -15,6 +15,9 @@ const NOT_LIVE: &str = "recovery commands require a simulated node; use a simula
 pub struct Restore {
     #[serde(rename = "restore")]
     pub backup: String,
+    /// Whether the files beside the database are lost too, so that the list of members comes from the backup.
+    #[serde(default, rename = "new-machine", skip_serializing_if = "crate::plan::is_default")]
+    pub new_machine: bool,
     #[serde(rename = "for")]
     pub lasts: Option<Span>,
 }
@@ -27,6 +30,16 @@ pub struct AcceptDatabase {
     pub yes: Yes,
 }
 
+/// The operator ends a node's wait for peers that will not return.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ResumeNode {
+    #[serde(rename = "resume-node")]
+    pub yes: Yes,
+    /// After a restore on a new machine, a peer that is a current member.
+    pub from: Option<String>,
+}
+
 impl Verb {
     /// Whether a node may start with an empty or an older database after this step.
     pub fn loses_data(&self) -> bool {
@@ -36,12 +49,18 @@ impl Verb {
 
 impl Describe for Restore {
     fn action(&self) -> Action<'_> {
-        Action::new(format!("restore the backup {}{}", self.backup, lasting(self.lasts)))
+        let machine = if self.new_machine { " on a new machine" } else { "" };
+        Action::new(format!("restore the backup {}{machine}{}", self.backup, lasting(self.lasts)))
             .needs("backup", &self.backup)
             .unreal(Some(NOT_LIVE))
             .acts(move |nodes, node| {
                 if !nodes.exchange_disk(node, Some(&self.backup)) {
                     return nodes.skip("no such backup");
+                }
+                if let Some(stage) = nodes.stage().filter(|_| self.new_machine) {
+                    stage.restore_members(node, &self.backup);
+                    let run = stage.run_mut();
+                    run.serving.note_new_machine(&run.plan, node);
                 }
                 nodes.mark_restored(node);
                 recovery::observe(nodes, node, RecoveryStep::Restored);
@@ -56,5 +75,18 @@ impl Describe for AcceptDatabase {
             true => recovery::accept(nodes, node),
             false => nodes.refuse("the node is not responding"),
         })
+    }
+}
+
+impl Describe for ResumeNode {
+    fn action(&self) -> Action<'_> {
+        let except = self.from.as_ref().map(|peer| format!(" other than {peer}")).unwrap_or_default();
+        Action::new(format!("stop waiting for peers{except}"))
+            .names(self.from.iter().map(|peer| Name::Node(peer)).collect())
+            .unreal(Some(NOT_LIVE))
+            .acts(|nodes, node| match nodes.stage().filter(|stage| stage.answers(node)) {
+                Some(stage) => recovery::resume(stage, node, self.from.as_deref()),
+                None => nodes.refuse("the node is not responding"),
+            })
     }
 }

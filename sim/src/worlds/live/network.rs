@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use symbolon_engine::faults::LinkFaults;
 
-use crate::plan::{KeyedRng, Weather};
+use crate::plan::{FaultProfile, KeyedRng};
 use crate::worlds::links::Busy;
 use crate::worlds::weather::MessageFaults;
 
@@ -40,7 +40,7 @@ pub(super) struct Faults {
 struct NetworkState {
     /// The indices of the nodes, by the ids that they give in their requests.
     members: BTreeMap<String, usize>,
-    weather: Weather,
+    weather: FaultProfile,
     faults: Faults,
     /// Nodes to which requests are refused, though their own requests pass.
     shut: BTreeSet<usize>,
@@ -79,14 +79,14 @@ impl Network {
     }
 
     /// Sets the weather: the latency and the rates of random faults for all later messages.
-    pub(super) fn blow(&self, weather: Weather) {
+    pub(super) fn blow(&self, weather: FaultProfile) {
         self.state().weather = weather;
     }
 
     /// Ends the faults of the weather. The ordinary latency stays.
     pub(super) fn calm(&self) {
         let mut state = self.state();
-        state.weather = Weather { latency: state.weather.latency, ..Weather::default() };
+        state.weather = FaultProfile { latency: state.weather.latency, ..FaultProfile::default() };
     }
 
     /// A recorded frame for a replay, `back` frames before the latest one. If there are too few, the oldest is
@@ -133,7 +133,7 @@ impl Network {
         self.fate(link, bytes, |weather| weather.lost_replies)
     }
 
-    fn fate(&self, link: Route, bytes: usize, lost: fn(&Weather) -> u64) -> MessageFaults {
+    fn fate(&self, link: Route, bytes: usize, lost: fn(&FaultProfile) -> u64) -> MessageFaults {
         let mut state = self.state();
         let count = state.sent.entry(link).or_default();
         *count += 1;

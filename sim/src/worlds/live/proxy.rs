@@ -3,7 +3,7 @@
 //!
 //! All peers connect to the same address, so the proxy tells them apart by the id in the header of each request. The
 //! nodes of a run do not lie about it, and forged frames go to the node directly. In this way each direction of each
-//! link is cut, clogged and delayed exactly, as in the quick world; connections stay open meanwhile.
+//! link is cut, clogged and delayed exactly, as in core mode; connections stay open meanwhile.
 
 use std::convert::Infallible;
 use std::net::Ipv4Addr;

@@ -1,7 +1,7 @@
 //! Reports the parts of a plan that the live world cannot run, because that world fakes nothing. Only plans are read.
 
 use crate::plan::verb::REAL_CLOCKS;
-use crate::plan::{Link, Plan, Range, Start, Verb, Weather, What};
+use crate::plan::{FaultProfile, Link, Plan, Range, Start, Verb, What};
 use crate::worlds::Cannot;
 
 /// The first thing in a plan that this world cannot do, if there is any. Steps of a forgiving plan are skipped instead,
@@ -50,12 +50,12 @@ pub(super) fn of_verb(verb: &Verb) -> Option<String> {
 /// Whether the plan has network faults, and so needs a proxy in front of each node.
 pub(super) fn needs_network(plan: &Plan) -> bool {
     // The time of commits does not matter: here they take as long as the disk takes.
-    let weather = Weather { commit: Range::default(), ..plan.weather };
+    let weather = FaultProfile { commit: Range::default(), ..plan.weather };
     let disturbs = |verb: &Verb| {
         matches!(
             verb,
             Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_) | Verb::Heal(_) | Verb::Replay(_) | Verb::Forge(_)
         )
     };
-    weather != Weather::default() || !plan.heals.is_empty() || plan.steps().any(|step| disturbs(&step.verb))
+    weather != FaultProfile::default() || !plan.heals.is_empty() || plan.steps().any(|step| disturbs(&step.verb))
 }

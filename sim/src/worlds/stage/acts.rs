@@ -7,7 +7,7 @@ use std::sync::Arc;
 use symbolon_core::state::View;
 use symbolon_engine::report::skipped;
 
-use super::{Stage, end, stand, steps, targets};
+use super::{Stage, conditions, end, stand, steps, targets};
 use crate::checks::{Failure, differing};
 use crate::history::Kind;
 use crate::plan::{Act, Expect, Step, Verb, What};
@@ -28,6 +28,8 @@ pub struct Script {
     is_asking: bool,
     /// The time at which all faults end. It is set once the last act is over.
     heals_ms: Option<u64>,
+    /// The time at which all `skip-time` steps so far are complete.
+    last_hop_ms: u64,
     /// The reason why the step that is under way was refused, if it has to be refused.
     refusal: Option<String>,
     /// The reason why the current step was skipped, once for each node on which it was.
@@ -68,9 +70,9 @@ pub fn go_on(stage: &mut dyn Stage) {
         let plan = stage.run().plan.clone();
         let script = &mut stage.run_mut().script;
         let Some(act) = plan.acts.get(script.next) else {
-            let heals_ms = *script.heals_ms.get_or_insert(plan.until.ms().max(now_ms) + 1);
+            let heals_ms = *script.heals_ms.get_or_insert(plan.until.ms().max(now_ms).max(script.last_hop_ms) + 1);
             match now_ms >= heals_ms {
-                true => steps::heal(stage),
+                true => conditions::around(stage, steps::heal),
                 false => stage.wake(heals_ms),
             }
             return;
@@ -102,6 +104,7 @@ fn is_over(stage: &mut dyn Stage, act: &Act) -> bool {
         }
         (Some((Awaits::Time(at_ms), _)), What::Step(step)) if now_ms >= at_ms => match step.verb {
             Verb::Wait(_) => true,
+            Verb::SkipTime(_) if step.at.is_none() => true,
             _ => begin(stage, act, step),
         },
         (awaits @ Some((Awaits::Time(_) | Awaits::Holds, _)), _) => {
@@ -158,10 +161,19 @@ fn begin(stage: &mut dyn Stage, act: &Act, step: &Step) -> bool {
         return wait_until(stage, now_ms + wait.span.ms());
     }
     stage.run_mut().script.is_asking = step.at.is_none();
-    steps::step(stage, &nodes, &step.verb);
+    conditions::around(stage, |stage| steps::step(stage, &nodes, &step.verb));
+    if let Verb::SkipTime(skip) = &step.verb {
+        let end_ms = now_ms + skip.duration_ms(stage.plan());
+        let script = &mut stage.run_mut().script;
+        script.last_hop_ms = script.last_hop_ms.max(end_ms);
+    }
     stage.run_mut().script.is_asking = false;
     match &step.verb {
         _ if step.at.is_some() => true,
+        Verb::SkipTime(_) => {
+            let end_ms = stage.run().script.last_hop_ms;
+            wait_until(stage, end_ms + 1)
+        }
         Verb::Restart(_) => wait_on(stage, act, Awaits::Ready(nodes), now_ms),
         _ => stage.run().script.calls.is_empty() || wait_on(stage, act, Awaits::Answers, now_ms),
     }

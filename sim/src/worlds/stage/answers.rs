@@ -112,7 +112,10 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
         }
         Err(why) if is_scripts => stage.refuse(why),
         Err(why) => {
-            stage.tell(|recorder| recorder.in_vain(why));
+            stage.tell(|recorder| {
+                recorder.resume(open.step);
+                recorder.in_vain(why);
+            });
             stage.run_mut().script.refused_unawaited.insert(open.act, why.clone());
         }
     }
@@ -129,7 +132,10 @@ pub fn answered(stage: &mut dyn Stage, number: u64, heard: Result<Heard, String>
         _ => {}
     }
     if went_well {
-        stage.tell(|recorder| recorder.went_well(open.node));
+        stage.tell(|recorder| {
+            recorder.resume(open.step);
+            recorder.went_well(open.node);
+        });
     }
 }
 
@@ -165,6 +171,7 @@ fn judged(stage: &mut dyn Stage, open: &PendingCall, name: &str, active: Option<
     stage.run_mut().judgements.push(Judgement { token: name.to_owned(), node, active });
     let (Some(active), Some((view, asked)), Some((at, may_know))) = (active, &open.asked, open.token) else { return };
     let (token, asked) = (stage.run().tokens[at].clone(), *asked);
+    stage.run_mut().cover_introspection(&token, view);
     if !may_know {
         return stage.see(node, &Observation::Overheard { token: &token, active });
     }

@@ -12,9 +12,9 @@ use symbolon_engine::Counts;
 use symbolon_engine::history::Details;
 
 use super::targets::StepCounts;
-use super::{Run, Stage, logouts, stand};
+use super::{Run, Stage, logouts, recovery, serving, stand};
 use crate::checks::{Calm, End, Failure, FinalState, same_entries};
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, Tally};
 use crate::history::{History, Kind};
 use crate::model::{Meaning, Sense};
 use crate::plan::Plan;
@@ -36,6 +36,8 @@ pub struct Verdict {
     pub steps: StepCounts,
     /// How often the run reached each rare situation.
     pub coverage: Coverage,
+    /// What the run exercised: routes, collections, credentials and so on.
+    pub tally: Tally,
     /// The history of the run, if it was recorded.
     pub history: Option<Box<History>>,
     /// Node states, disk writes and client operations, if the run was inspected.
@@ -84,6 +86,7 @@ pub fn verdict(run: &mut Run, (converged_ms, failure): (Option<u64>, Option<Fail
         plan,
         steps,
         coverage: run.coverage,
+        tally: run.tally.clone(),
         history,
         details,
     }
@@ -110,10 +113,22 @@ fn calm(stage: &mut dyn Stage) -> Option<u64> {
 /// meanwhile, `Some(None)` if the nodes did not agree, and otherwise the time that they took.
 fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
     let healed_ms = stage.at_ms();
-    let end_ms = healed_ms + stage.plan().settle_ms();
+    let cells = standing(stage).iter().map(|(_, view, _)| view.cells.len()).max().unwrap_or(0);
+    let settle_ms = stage.plan().settle_ms() + stage.plan().transfer_ms(cells);
+    let (mut end_ms, mut operator_ms) = (healed_ms + settle_ms, healed_ms + recovery::INTERVAL_MS);
     while stage.at_ms() < end_ms {
         if !stage.pass_until(stage.at_ms() + stage.look_ms()) {
             return None;
+        }
+        if stage.at_ms() >= operator_ms {
+            operator_ms += recovery::INTERVAL_MS;
+            recovery::intervene(stage);
+        }
+        // The check `serving` decides whether a node may wait for its clock to settle.
+        let may_settle = stage.run().conditions.has_clock_fault_since(0)
+            && stage.at_ms() <= healed_ms + serving::CLOCK_SETTLING_MS;
+        if may_settle && members(stage).any(|node| recovery::reports(stage, node, "clock_")) {
+            end_ms = stage.at_ms() + settle_ms;
         }
         if agree(stage) {
             let after_ms = stage.at_ms() - healed_ms;

@@ -3,11 +3,14 @@
 
 pub mod acts;
 pub mod answers;
+pub mod conditions;
+mod coverage;
 pub mod end;
 mod logouts;
 mod newcomers;
 mod operations;
 pub mod recovery;
+pub mod serving;
 pub mod steps;
 pub mod targets;
 pub mod told;
@@ -21,6 +24,7 @@ use symbolon_core::state::View;
 use symbolon_core::time::Now;
 use symbolon_engine::Counts;
 
+pub use self::conditions::{Conditions, NodeFaults};
 use super::calls::{Questions, Requests};
 use super::lies::{Member, Said, Sealed};
 use super::look::Stand;
@@ -28,7 +32,7 @@ use super::names::Names;
 use super::nodes::Nodes;
 use super::outages::AppOutages;
 use crate::checks::{Checks, Minted, Observation};
-use crate::coverage::Coverage;
+use crate::coverage::{Coverage, Tally};
 use crate::history::Recorder;
 use crate::model::Judgement;
 use crate::plan::verb::Admission;
@@ -40,6 +44,8 @@ pub struct Run {
     pub chance: KeyedRng,
     pub script: acts::Script,
     pub checks: Checks,
+    pub conditions: Conditions,
+    pub serving: serving::Serving,
     pub names: Names,
     pub targets: targets::Targets,
     pub app_outages: AppOutages,
@@ -53,6 +59,9 @@ pub struct Run {
     pub counts: Counts,
     pub said: Said,
     pub coverage: Coverage,
+    /// What the run exercised: routes, collections, credentials and so on.
+    pub tally: Tally,
+    tracker: coverage::Tracker,
     /// The recorder that writes the run's history, if the run keeps one.
     pub recorder: Option<Box<Recorder>>,
     pub healed: bool,
@@ -79,6 +88,21 @@ pub trait Stage: Nodes {
     fn pass_until(&mut self, end_ms: u64) -> bool;
     /// Makes sure that the plan goes on at this time, or soon after it.
     fn wake(&mut self, at_ms: u64);
+
+    /// The faults that are injected into a node now.
+    fn faults(&self, _node: usize) -> NodeFaults {
+        NodeFaults::default()
+    }
+    /// Advances the wall clocks of all nodes and callers.
+    fn advance_calendar(&mut self, _span_ms: u64) {}
+    /// Reloads a node whose write has failed, in a mode without the production code that does so.
+    fn retry_disk(&mut self, _node: usize) {}
+    /// Replaces a stopped node's data and its list of members by those of a backup.
+    fn restore_members(&mut self, _node: usize, _backup: &str) {}
+    /// Installs the current build on a stopped node.
+    fn upgrade(&mut self, _node: usize) {}
+    /// Runs `symbolon node resume`, perhaps with the ID of a peer.
+    fn resume_node(&mut self, _node: usize, _peer: Option<String>) {}
 
     /// A node with its secret keys, as an attacker who stole them sees it.
     fn member(&self, node: usize) -> Member;
@@ -126,11 +150,13 @@ impl dyn Stage + '_ {
 impl Run {
     /// The state of a run that has not begun.
     pub fn new(plan: &Plan) -> Run {
-        Run {
+        let mut run = Run {
             plan: Arc::new(plan.clone()),
             chance: KeyedRng::of(plan.seed, 50),
             script: acts::Script::default(),
             checks: Checks::new(plan),
+            conditions: Conditions::new(plan),
+            serving: serving::Serving::new(plan),
             names: Names::default(),
             app_outages: AppOutages::default(),
             targets: targets::Targets::default(),
@@ -142,10 +168,16 @@ impl Run {
             counts: Counts::default(),
             said: Said::default(),
             coverage: Coverage::default(),
+            tally: Tally::default(),
+            tracker: coverage::Tracker::default(),
             recorder: None,
             healed: false,
             trouble: None,
+        };
+        if plan.has_workload() {
+            crate::workload::Workload::attach(&mut run);
         }
+        run
     }
 
     pub fn holds(&self) -> bool {

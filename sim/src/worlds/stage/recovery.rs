@@ -1,15 +1,14 @@
-//! The operator's part in a recovery. If no node with a confirmed database is left after the faults have ended, the
-//! cluster cannot recover by itself, so the operator accepts the database of one node. Likewise, the operator accepts
-//! the clock of a node that has too few running peers to confirm it.
+//! The simulated operator, who acts after the faults have ended, and only in the cases that
+//! `docs/concepts/guarantees.md` lists under "Faults that require an operator", or for the `outdated_node` alarm.
 
-use super::{Stage, end};
+use super::{Stage, conditions, end, steps};
 use crate::checks::{Observation, RecoveryStep};
-use crate::plan::{Span, Verb};
+use crate::plan::Span;
+use crate::plan::verb::{AcceptClock, AcceptDatabase, ResumeNode, Verb, Yes};
 use crate::worlds::Nodes;
 
-/// How often the operator checks the readiness of the nodes after the heal, and how many times.
-const INTERVAL_MS: u64 = 1000;
-const CHECKS: u64 = 6;
+/// How often the operator checks the readiness of the nodes.
+pub(super) const INTERVAL_MS: u64 = 1000;
 
 /// Reports a step of a recovery to the checks, if the world has any.
 pub fn observe(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
@@ -21,44 +20,76 @@ pub fn observe(nodes: &mut dyn Nodes, node: usize, step: RecoveryStep) {
 /// Runs the command that accepts the database of a node.
 pub fn accept(nodes: &mut dyn Nodes, node: usize) {
     observe(nodes, node, RecoveryStep::Accepting);
+    nodes.stage().into_iter().for_each(|stage| stage.run_mut().serving.end_wait(node));
     nodes.accept_database(node);
 }
 
-/// Schedules the operator's checks, in a plan that disturbs clocks or loses data.
-pub(super) fn watch(stage: &mut dyn Stage) {
-    if stage.plan().steps().any(|step| matches!(step.verb, Verb::StepClock(_) | Verb::FreezeClock(_))) {
-        for check in 1..=CHECKS {
-            stage.schedule(Span::of_ms(check * INTERVAL_MS), Box::new(accept_unconfirmable_clocks));
-        }
-    }
-    if stage.plan().steps().any(|step| step.verb.loses_data()) {
-        for check in 1..=CHECKS {
-            stage.schedule(Span::of_ms(check * INTERVAL_MS), Box::new(accept_if_all_are_unconfirmed));
-        }
-    }
+/// Runs the command that accepts the clock of a node.
+pub fn accept_clock(nodes: &mut dyn Nodes, node: usize) {
+    observe(nodes, node, RecoveryStep::AcceptingClock);
+    nodes.accept_clock(node);
 }
 
-fn accept_if_all_are_unconfirmed(nodes: &mut dyn Nodes) {
-    let Some(stage) = nodes.stage() else { return };
-    let members: Vec<usize> = end::members(stage).collect();
-    let is_unconfirmed = |node: &usize| {
-        stage.view(*node).is_some_and(|view| view.readiness.reasons.iter().any(|(name, _)| *name == "unconfirmed"))
+/// Runs the command that ends a node's wait for its peers, or for all but one.
+pub fn resume(stage: &mut dyn Stage, node: usize, from: Option<&str>) {
+    let peer = from.and_then(|name| stage.plan().place(name)).map(|peer| stage.member(peer).keys.node().to_string());
+    stage.run_mut().serving.end_wait(node);
+    stage.resume_node(node, peer);
+}
+
+/// Whether the node is not ready for a reason with this prefix.
+pub(super) fn reports(stage: &dyn Stage, node: usize, reason: &str) -> bool {
+    stage.view(node).is_some_and(|view| view.readiness.reasons.iter().any(|(name, _)| name.starts_with(reason)))
+}
+
+/// Runs one command, if the cluster cannot recover without it.
+pub(super) fn intervene(stage: &mut dyn Stage) {
+    let is_outdated = |node: &usize| {
+        stage.run().serving.excludes_older
+            && stage.view(*node).is_some_and(|view| !view.config.without.capabilities.is_empty())
     };
-    if let Some(first) = members.first().filter(|_| members.iter().all(is_unconfirmed)) {
-        accept(nodes, *first);
+    let outdated = end::members(stage).find(is_outdated);
+    if let Some(node) = outdated {
+        return conditions::around(stage, |stage| {
+            stage.kill(node);
+            stage.upgrade(node);
+            stage.start(node);
+        });
+    }
+    let needed = end::members(stage).find_map(|node| Some((node, needed_command(stage, node)?)));
+    match needed {
+        Some((node, verb @ Verb::AcceptClock(_))) => {
+            // `--accept-clock` is an option of `serve`, so it requires a restart.
+            conditions::around(stage, |stage| {
+                stage.kill(node);
+                stage.start(node);
+            });
+            let accept = move |nodes: &mut dyn Nodes| {
+                nodes.stage().into_iter().for_each(|stage| steps::step(stage, &[node], &verb))
+            };
+            stage.schedule(Span::of_ms(INTERVAL_MS / 4), Box::new(accept));
+        }
+        Some((node, verb)) => steps::step(stage, &[node], &verb),
+        None => {}
     }
 }
 
-fn accept_unconfirmable_clocks(nodes: &mut dyn Nodes) {
-    let Some(stage) = nodes.stage() else { return };
+fn needed_command(stage: &dyn Stage, node: usize) -> Option<Verb> {
+    let (serving, size) = (&stage.run().serving, stage.view(node)?.pinned.len() + 1);
     let members: Vec<usize> = end::members(stage).collect();
-    let views: Vec<_> = members.into_iter().filter_map(|node| Some((node, stage.view(node)?))).collect();
-    for (node, view) in &views {
-        let peers = view.pinned.len();
-        let running = views.iter().filter(|(_, peer)| view.pinned.contains_key(&peer.identity.node)).count();
-        let has_majority = peers > 0 && (running + 1) * 2 > peers + 1;
-        if !has_majority && view.readiness.reasons.iter().any(|(name, _)| name.starts_with("clock_")) {
-            nodes.accept_clock(*node);
-        }
+    let intact: Vec<usize> = members.iter().copied().filter(|it| !reports(stage, *it, "unconfirmed")).collect();
+    let is_damaged = |it: usize| serving.was_far_ahead(it) && reports(stage, it, "clock_behind");
+    if is_damaged(node) && (members.len() * 2 <= size || intact.iter().all(|it| is_damaged(*it))) {
+        return Some(AcceptClock { yes: Yes }.into());
     }
+    let Some(source) = intact.first() else {
+        return stage.plan().steps().any(|step| step.verb.loses_data()).then(|| AcceptDatabase { yes: Yes }.into());
+    };
+    if !intact.contains(&node) {
+        let from = Some(stage.plan().nodes[*source].clone());
+        let is_stuck = serving.is_on_new_machine(node) && members.len() < size && !reports(stage, *source, "");
+        return is_stuck.then(|| ResumeNode { yes: Yes, from }.into());
+    }
+    let are_absent = intact.iter().all(|it| serving.may_be_absent(*it) && reports(stage, *it, "long_absence"));
+    (are_absent && intact.len() * 2 <= size).then(|| ResumeNode { yes: Yes, from: None }.into())
 }

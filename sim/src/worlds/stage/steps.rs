@@ -4,17 +4,13 @@
 use symbolon_engine::faults::isolate;
 
 use super::answers::{PendingCall, begin};
-use super::{Stage, acts, newcomers, told};
+use super::{Stage, acts, conditions, newcomers, told};
 use crate::checks::Observation;
 use crate::coverage::Situation;
 use crate::history::Kind as Entry;
 use crate::plan::Span;
 use crate::plan::verb::{Kind, Verb};
 use crate::worlds::Call;
-
-/// The delay after the heal until an operator confirms the clock of a node that is not ready. This happens only if some
-/// nodes never heal, because the peers that could confirm the clock may be among them.
-const VOUCH: Span = Span::of_ms(1000);
 
 /// Begins a step on all its nodes.
 pub fn step(stage: &mut dyn Stage, nodes: &[usize], verb: &Verb) {
@@ -28,6 +24,8 @@ pub fn step(stage: &mut dyn Stage, nodes: &[usize], verb: &Verb) {
     }
     for node in nodes {
         stage.tell(|recorder| told::step(recorder, Some(*node), verb));
+        let run = stage.run_mut();
+        run.serving.note_step(&run.plan, *node, verb);
         match verb.kind() {
             _ if newcomers::is_waiting(stage, *node) => stage.refuse("the node has not joined yet"),
             Kind::Request => ask(stage, *node, verb),
@@ -49,6 +47,7 @@ fn ask(stage: &mut dyn Stage, node: usize, verb: &Verb) {
             stage.see(node, &Observation::Secrets(&[key]));
             stage.run_mut().names.keys.insert(set.key.clone(), key);
         }
+        Verb::Perform(_) => crate::workload::Workload::start(stage),
         Verb::Join(join) => stage.run_mut().names.applicant = newcomers::applicant(stage, &join.node),
         Verb::WithdrawKey(withdraw) => {
             let view = stage.plan().place(&withdraw.of).and_then(|of| stage.view(of));
@@ -88,19 +87,20 @@ pub fn heal(stage: &mut dyn Stage) {
         stage.sever(&isolate(one, plan.nodes.len()));
     }
     for node in nodes {
+        conditions::set_host(stage, node, |host| host.kib_per_s = None);
         if !plan.invites(node) {
             stage.kill(node);
         } else if plan.heals(node) && stage.incarnation(node) > 0 {
             heal_one(stage, node);
         }
     }
-    super::recovery::watch(stage);
 }
 
 fn heal_one(stage: &mut dyn Stage, node: usize) {
     stage.right_clock(node, None);
     stage.slow_disk(node, Span::default());
     stage.fail_disk(node, false);
+    conditions::free_disk(stage, node);
     stage.find_secret(node, None);
     let incarnation = stage.incarnation(node);
     stage.schedule(
@@ -112,15 +112,4 @@ fn heal_one(stage: &mut dyn Stage, node: usize) {
         }),
     );
     stage.schedule(Span::default(), Box::new(move |nodes| nodes.start(node)));
-    if !stage.plan().heals.is_empty() {
-        stage.schedule(
-            VOUCH,
-            Box::new(move |nodes| {
-                let view = nodes.stage().and_then(|stage| stage.view(node));
-                if view.is_some_and(|view| !view.readiness.is_ready()) {
-                    nodes.accept_clock(node);
-                }
-            }),
-        );
-    }
 }

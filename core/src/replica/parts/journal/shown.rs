@@ -32,6 +32,12 @@ impl Journal {
         self.number = id.0;
     }
 
+    /// Adds the keys that were loaded from disk to the first view. Without them, it would reject valid credentials.
+    pub fn publish_loaded_keys(&mut self) {
+        let durable = Arc::make_mut(&mut self.durable);
+        (durable.wrapping.keys, durable.token_keys) = (self.head.wrapping.keys.clone(), self.head.token_keys.clone());
+    }
+
     /// Publishes the durable view again, with the current clock readings.
     pub fn republish(&mut self, now: Now) {
         Arc::make_mut(&mut self.durable).read = now;

@@ -10,9 +10,10 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{ForgotPassword, ForgotPasswordForApp, Forgotten};
+use symbolon_core::state::Activity;
 
 use super::pending;
-use super::people::{after_form, again, go, or_account, render};
+use super::people::{after_form, again, go, not_now, or_account, render};
 use super::session::{MAX_USERNAME_BYTES, SameOrigin};
 use crate::date::Zone;
 use crate::http::console::browser_zone;
@@ -96,6 +97,9 @@ async fn ask(
     }
     if !app.mailer.is_there() {
         return Ok(go(&format!("{}/ui/sign-in?{query}", app.site().root)));
+    }
+    if !app.handle.view().may(Activity::Issue(app.clock.now())) {
+        return Ok(not_now(&app, "this node is not ready"));
     }
     let refill_ms = ASKED_FROM_ADDRESS_REFILL_MS * app.nodes();
     let Reminders { from_address, .. } = &app.reminders;

@@ -461,7 +461,8 @@ async fn boot(ports: &Ports, config: &Arc<Config>, keys: &Keys) -> Result<Incarn
             tracing::error!(
                 %problem,
                 lies,
-                "the database is damaged and was moved aside; starting with an empty database"
+                "the database is damaged and was moved aside; starting with an empty database: the node recovers its \
+                 data from its peers, and without peers you must restore a backup"
             );
             begin(ports, config, keys).await
         }

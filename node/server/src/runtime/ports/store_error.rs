@@ -43,7 +43,7 @@ pub enum StoreError {
         mode: u32,
     },
     /// The file is damaged or not a database.
-    #[error("{path} is damaged: {source}")]
+    #[error("{path} is damaged: {source}{}", damage_remedy(.source))]
     Damaged { path: PathBuf, source: rusqlite::Error },
     /// The file system has no space for the database.
     #[error(
@@ -65,6 +65,16 @@ pub enum StoreError {
         /// The error of the operating system.
         source: std::io::Error,
     },
+}
+
+/// The remedy for damage that the node does not set aside automatically.
+fn damage_remedy(source: &rusqlite::Error) -> &'static str {
+    match source.sqlite_error_code() {
+        Some(ErrorCode::NotADatabase) => {
+            ": restore a backup, or move the file elsewhere so that the node recovers its data from its peers"
+        }
+        _ => "",
+    }
 }
 
 /// With less free space than this, a failed write is attributed to the disk being full.

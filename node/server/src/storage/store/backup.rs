@@ -50,7 +50,7 @@ pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(sqlite)?;
     let verdict: String = connection.query_row("PRAGMA quick_check(1)", [], |row| row.get(0)).map_err(sqlite)?;
     let (mut audit, mut outcome, mut peers) = (auditor.clone().begin(), Ok(()), 0);
-    each_row(&connection, |row| {
+    let checksums = each_row(&connection, |row| {
         peers += usize::from(row.table == Table::Pinned && !row::is_statement_key(&row.key));
         if outcome.is_ok() {
             outcome = audit.take(row);
@@ -59,7 +59,7 @@ pub fn check(path: &Path, auditor: &Auditor) -> Result<usize, StoreError> {
     .map_err(sqlite)?;
     outcome.map_err(|problem| strange(path, &problem.to_string()))?;
     match verdict == "ok" && audit.is_sound() {
-        true => Ok(peers),
+        true => checksums.verify().map(|()| peers).map_err(sqlite),
         false => Err(strange(path, "the data does not match its stored digest")),
     }
 }
@@ -168,7 +168,8 @@ impl Stopped {
     }
 }
 
-/// Changes the meta row of a database copy, from which the next boot learns how it was restored.
+/// Changes the meta row of a database copy, from which the next boot learns how it was restored. This drops the
+/// checksums, which the first commit stores again.
 fn edit_meta(copy: &Path, edit: impl FnOnce(Row) -> Result<Row, BootError>) -> Result<(), StoreError> {
     let sqlite = |source| classify(copy, source);
     let connection = Connection::open_with_flags(copy, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(sqlite)?;

@@ -2,6 +2,7 @@
 //! them.
 
 mod backup;
+mod checksum;
 mod former;
 mod imports;
 mod pins;
@@ -15,3 +16,5 @@ pub use backup::{Stopped, check, copy, is_unconfirmed};
 pub use former::keep;
 pub use pins::{has_peers, write as write_peers};
 pub use sqlite::SqliteStorage;
+#[doc(hidden)]
+pub use writer::Database;

@@ -13,33 +13,59 @@ use symbolon_core::config::MAX_PEERS;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::row;
 
+use super::checksum::Checksums;
+use super::sqlite::{corruption, each_row_of};
+
 const HEADER: &str = "symbolon-peers-v1";
+const MISMATCH: &str = "the pinned peers do not match their stored checksum";
 /// The longest file that is read, in bytes. A line holds a peer, or a signed statement about a member.
 const MAX_FILE_BYTES: u64 = MAX_PEERS as u64 * 16_384;
 
 /// Adds the peers in the file that are missing in the database. If the database was lost, these are all of them. If the file was lost, it is
 /// written again, so that both are never missing at one time.
 pub(super) fn restore(path: &Path, connection: &Connection) -> io::Result<()> {
+    let copies = read(path)?;
+    merge(connection, copies.as_deref()).map_err(io::Error::other)?;
+    if copies.is_none() { write_again(path, connection) } else { Ok(()) }
+}
+
+/// Verifies the pinned peers in the database, and adds those of the file.
+fn merge(connection: &Connection, copies: Option<&[Row]>) -> rusqlite::Result<()> {
+    let mut rows = Vec::new();
+    each_row_of(connection, &[Table::Pinned], |row| rows.push(row))?;
+    // An older build adds the file's peers without updating the checksum, and may end before its first batch.
+    if copies != Some(&rows[..]) && !Checksums::of_pins(connection)?.pins_match() {
+        return Err(corruption(MISMATCH));
+    }
+    let transaction = connection.unchecked_transaction()?;
+    for Row { key, value, .. } in copies.unwrap_or_default() {
+        transaction.execute("INSERT OR IGNORE INTO pinned (key, value) VALUES (?1, ?2)", (key, value))?;
+    }
+    Checksums::of_pins(&transaction)?.accept_pins(&transaction)?;
+    transaction.commit()
+}
+
+/// The rows of the peers file, ordered by key; `None` if the file is missing.
+fn read(path: &Path) -> io::Result<Option<Vec<Row>>> {
     let text = match fs::metadata(path) {
         Ok(metadata) if metadata.len() > MAX_FILE_BYTES => return Err(damaged()),
         Ok(_) => fs::read_to_string(path)?,
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return write_again(path, connection),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(e) => return Err(e),
     };
     let mut lines = text.lines();
     if lines.next() != Some(HEADER) {
         return Err(damaged());
     }
+    let mut rows = Vec::new();
     for line in lines {
         let (key, value) = line.split_once(' ').ok_or_else(damaged)?;
         let decode = |text: &str| STANDARD_NO_PAD.decode(text).map_err(|_| damaged());
         let row = Row { table: Table::Pinned, key: decode(key)?, value: Some(decode(value)?) };
-        let Row { key, value, .. } = row.brought_up().map_err(|_| damaged())?;
-        connection
-            .execute("INSERT OR IGNORE INTO pinned (key, value) VALUES (?1, ?2)", (key, value))
-            .map_err(io::Error::other)?;
+        rows.push(row.brought_up().map_err(|_| damaged())?);
     }
-    Ok(())
+    rows.sort_by(|one, other| one.key.cmp(&other.key));
+    Ok(Some(rows))
 }
 
 /// Returns true if the peers file exists and names at least one peer.
@@ -68,6 +94,10 @@ fn write_again(path: &Path, connection: &Connection) -> io::Result<()> {
 
 /// Rewrites the peers file atomically from the database.
 pub(super) fn keep(path: &Path, connection: &Connection) -> io::Result<()> {
+    // Damage must not spread to the copy from which the node recovers.
+    if !Checksums::of_pins(connection).map_err(io::Error::other)?.pins_match() {
+        return Err(io::Error::other(MISMATCH));
+    }
     let mut statement = connection.prepare_cached("SELECT key, value FROM pinned").map_err(io::Error::other)?;
     let rows = statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).map_err(io::Error::other)?;
     let rows: Vec<(Vec<u8>, Vec<u8>)> = rows.collect::<Result<_, _>>().map_err(io::Error::other)?;

@@ -1,9 +1,9 @@
 //! Opens the database. It ensures that only one process uses it, that users outside the file's group cannot access it,
-//! and that the schema version is supported. It does not check the content.
+//! that the schema version is supported, and that the rows match their checksums.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::ErrorKind;
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -14,8 +14,9 @@ use symbolon_core::replica::{Content, Recovered, Row, Table};
 use symbolon_core::wire::row;
 use tokio::sync::mpsc;
 
+use super::checksum::Checksums;
 use super::trail_index::TrailIndex;
-use super::writer::StoreWriter;
+use super::writer::{Database, StoreWriter};
 use super::{former, imports, pins, trail};
 use crate::runtime::ports::{Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
 use crate::storage::permissions::OTHERS;
@@ -24,6 +25,8 @@ use crate::storage::permissions::OTHERS;
 const SCHEMA_VERSION: u32 = 1;
 /// The page cache of each connection, in KiB.
 const CACHE_KIB: i32 = 1024;
+/// Enough to select, insert and delete in every table.
+const CACHED_STATEMENTS: usize = 32;
 
 /// Follows the name of a damaged database that was moved aside, and precedes the time.
 const UNSOUND: &str = ".unsound-";
@@ -55,13 +58,16 @@ impl SqliteStorage {
         self.trail_index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn open_and_load(
-        &self,
-        reports: mpsc::UnboundedSender<Report>,
-    ) -> Result<(Box<dyn Store>, Recovered), StoreError> {
+    /// Opens the database for synchronous use, and passes each loaded row to `observe`.
+    ///
+    /// # Errors
+    /// The database is locked, inaccessible, damaged or too new.
+    #[doc(hidden)]
+    pub fn open_database(&self, mut observe: impl FnMut(&Row) + Send) -> Result<(Database, Recovered), StoreError> {
         let lock = lock(&self.path)?;
         let import_record = imports::read(&imports::beside(&self.peers))?;
         create_private(&self.path)?;
+        check_header(&self.path)?;
         let mut connection = connect(&self.path)?;
         // This comes before any row is read, because the tables of a newer schema could look damaged.
         supported_version(&self.path, &connection)?;
@@ -76,23 +82,28 @@ impl SqliteStorage {
             Ok(source) => classify(&self.path, source),
             Err(source) => StoreError::Io { path: self.peers.clone(), source },
         })?;
-        let (connection, mut recovered) = load(connection).map_err(|source| classify(&self.path, source))?;
+        import_record.iter().for_each(&mut observe);
+        let (connection, checksums, mut recovered) =
+            load(connection, observe).map_err(|source| classify(&self.path, source))?;
         import_record.into_iter().for_each(|row| recovered.take(Content::of(row)));
         if self.has_damaged_copy() {
             recovered.note_damaged_copy();
         }
-        let writer = StoreWriter::start(connection, self.path.clone(), self.peers.clone(), lock, reports)
-            .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
-        Ok((Box::new(writer), recovered))
+        connection.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
+        let (path, peers) = (self.path.clone(), self.peers.clone());
+        Ok((Database { connection, checksums, path, peers, _lock: lock }, recovered))
     }
 }
 
 impl Storage for SqliteStorage {
     fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError> {
-        self.open_and_load(reports).map_err(|error| match self.room() {
+        let (database, recovered) = self.open_database(|_| ()).map_err(|error| match self.room() {
             Some(space) => error.with_free_space(space.free_bytes),
             None => error,
-        })
+        })?;
+        let writer = StoreWriter::start(database, reports)
+            .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
+        Ok((Box::new(writer), recovered))
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {
@@ -159,6 +170,16 @@ pub(super) fn create_private(path: &Path) -> Result<(), StoreError> {
     }
 }
 
+/// Rejects an unknown write version in byte 18 of the header, which SQLite would report as a read-only file.
+fn check_header(path: &Path) -> Result<(), StoreError> {
+    let mut header = [0; 19];
+    let is_read = File::open(path).and_then(|file| file.read_exact_at(&mut header, 0)).is_ok();
+    if is_read && header.starts_with(b"SQLite format 3\0") && header[18] > 2 {
+        return Err(classify(path, corruption("the file header has an invalid write version")));
+    }
+    Ok(())
+}
+
 /// Opens a new connection to an existing database.
 pub(super) fn connect(path: &Path) -> Result<Connection, StoreError> {
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
@@ -186,6 +207,9 @@ fn supported_version(path: &Path, connection: &Connection) -> Result<u32, StoreE
 pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreError> {
     let sqlite = |source| classify(path, source);
     if supported_version(path, connection)? < SCHEMA_VERSION {
+        if connection.table_exists(None, Table::Cells.name()).map_err(sqlite)? {
+            return Err(sqlite(corruption("the database has tables, but no schema version")));
+        }
         let mut script = String::from("BEGIN;");
         for table in Table::ALL {
             let name = table.name();
@@ -206,7 +230,10 @@ const ROWS_AT_ONCE: usize = 512;
 const MAX_WAITING: usize = 8;
 
 /// Loads everything that the database holds. One thread reads the rows, and this one puts them together.
-fn load(connection: Connection) -> rusqlite::Result<(Connection, Recovered)> {
+fn load(
+    connection: Connection,
+    mut observe: impl FnMut(&Row) + Send,
+) -> rusqlite::Result<(Connection, Checksums, Recovered)> {
     let (sender, batches) = std::sync::mpsc::sync_channel::<Vec<Content>>(MAX_WAITING);
     thread::scope(|scope| {
         let reading = scope.spawn(move || {
@@ -214,17 +241,19 @@ fn load(connection: Connection) -> rusqlite::Result<(Connection, Recovered)> {
             let mut versions = RowVersions::default();
             let outcome = each_row(&connection, |row| {
                 versions.observe(&row);
+                observe(&row);
                 batch.push(Content::of(row));
                 if batch.len() == ROWS_AT_ONCE {
                     sender.send(std::mem::replace(&mut batch, Vec::with_capacity(ROWS_AT_ONCE))).ok();
                 }
             });
             sender.send(batch).ok();
-            outcome.and_then(|()| versions.check()).map(|()| connection)
+            outcome.and_then(|checksums| versions.check().map(|()| (connection, checksums)))
         });
         let recovered = batches.into_iter().flatten().collect();
-        let connection = reading.join().expect("reading a row does not panic")?;
-        Ok((connection, recovered))
+        let (connection, checksums) = reading.join().expect("reading a row does not panic")?;
+        checksums.verify()?;
+        Ok((connection, checksums, recovered))
     })
 }
 
@@ -248,23 +277,36 @@ impl RowVersions {
 
     fn check(&self) -> rusqlite::Result<()> {
         if self.has_current && self.has_other {
-            let problem = "the rows have different format versions".to_owned();
-            return Err(rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_CORRUPT), Some(problem)));
+            return Err(corruption("the rows have different format versions"));
         }
         Ok(())
     }
 }
 
 /// Passes every row that a replica needs for booting to `take`.
-pub(super) fn each_row(connection: &Connection, mut take: impl FnMut(Row)) -> rusqlite::Result<()> {
-    for table in Table::ALL {
+pub(super) fn each_row(connection: &Connection, take: impl FnMut(Row)) -> rusqlite::Result<Checksums> {
+    each_row_of(connection, &Table::ALL, take)
+}
+
+pub(super) fn each_row_of(
+    connection: &Connection,
+    tables: &[Table],
+    mut take: impl FnMut(Row),
+) -> rusqlite::Result<Checksums> {
+    let mut checksums = Checksums::default();
+    for &table in tables {
         let mut statement = connection.prepare(&format!("SELECT key, value FROM {}", table.name()))?;
         let mut rows = statement.query([])?;
         while let Some(row) = rows.next()? {
-            take(Row { table, key: row.get(0)?, value: Some(row.get(1)?) });
+            take(checksums.read(table, row.get(0)?, row.get(1)?));
         }
     }
-    Ok(())
+    Ok(checksums)
+}
+
+/// The error for damage that SQLite itself does not detect.
+pub(super) fn corruption(problem: &str) -> rusqlite::Error {
+    rusqlite::Error::SqliteFailure(ffi::Error::new(ffi::SQLITE_CORRUPT), Some(problem.to_owned()))
 }
 
 pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
@@ -273,6 +315,10 @@ pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
             StoreError::Damaged { path: path.to_owned(), source }
         }
         Some(ErrorCode::ReadOnly) => StoreError::ReadOnly(path.to_owned()),
+        // The file is truncated, but the write-ahead log still has its former size.
+        _ if source.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHORT_READ) => {
+            StoreError::Damaged { path: path.to_owned(), source: corruption("the file is truncated") }
+        }
         _ if contradicts_schema(&source) && !mutants::on(Mutant::RowDamageUnrecognized) => {
             StoreError::Damaged { path: path.to_owned(), source }
         }
@@ -280,7 +326,7 @@ pub(super) fn classify(path: &Path, source: rusqlite::Error) -> StoreError {
     }
 }
 
-/// Returns true if a value or a column is not what this store wrote. SQLite checks types only when it writes, and does not
+/// Returns true if a value, column or table is not what this store wrote. SQLite checks types only when it writes, and does not
 /// report such damage as corruption.
 fn contradicts_schema(error: &rusqlite::Error) -> bool {
     use rusqlite::Error;
@@ -291,7 +337,9 @@ fn contradicts_schema(error: &rusqlite::Error) -> bool {
         | Error::Utf8Error(..) => true,
         // These failures have no error code of their own.
         Error::SqlInputError { msg, .. } | Error::SqliteFailure(_, Some(msg)) => {
-            ["no such column", "has no column named", "unsupported file format"].iter().any(|text| msg.contains(text))
+            ["no such table", "no such column", "has no column named", "unsupported file format"]
+                .iter()
+                .any(|text| msg.contains(text))
         }
         _ => false,
     }

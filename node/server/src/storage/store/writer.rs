@@ -6,10 +6,13 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
-use rusqlite::Connection;
+use rusqlite::{Connection, Transaction, TransactionBehavior};
+use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{Auditor, Row, Table, WriteId};
+use symbolon_core::wire::row::META_KEY;
 use tokio::sync::{mpsc, oneshot};
 
+use super::checksum::Checksums;
 use super::sqlite::{classify, connect, each_row};
 use super::{imports, pins, trail};
 use crate::runtime::ports::{Pending, Report, Store, StoreError};
@@ -36,20 +39,11 @@ enum Order {
 }
 
 impl StoreWriter {
-    pub(super) fn start(
-        connection: Connection,
-        path: PathBuf,
-        peers: PathBuf,
-        lock: File,
-        reports: mpsc::UnboundedSender<Report>,
-    ) -> std::io::Result<StoreWriter> {
+    pub(super) fn start(database: Database, reports: mpsc::UnboundedSender<Report>) -> std::io::Result<StoreWriter> {
         let (orders, queue) = channel();
-        let to = reports.clone();
+        let (path, to) = (database.path.clone(), reports.clone());
         thread::Builder::new().name("store".into()).stack_size(STACK_BYTES).spawn(move || {
-            let closing = write(&connection, &peers, &queue, &to);
-            drop(connection);
-            drop(lock);
-            if let Some(closed) = closing {
+            if let Some(closed) = write(database, &queue, &to) {
                 closed.send(()).ok();
             }
         })?;
@@ -109,14 +103,13 @@ fn read_through(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
     // A single transaction, so that all rows belong to the same state.
     let moment = connection.unchecked_transaction().map_err(sqlite)?;
     let (mut audit, mut is_readable) = (auditor.clone().begin(), true);
-    each_row(&moment, |row| is_readable = is_readable && audit.take(row).is_ok()).map_err(sqlite)?;
-    Ok(is_readable && audit.is_sound())
+    let checksums = each_row(&moment, |row| is_readable = is_readable && audit.take(row).is_ok()).map_err(sqlite)?;
+    Ok(is_readable && audit.is_sound() && checksums.verify().is_ok())
 }
 
 /// Writes groups of batches until the store is closed or the queue has no sender left.
 fn write(
-    connection: &Connection,
-    peers: &Path,
+    mut database: Database,
     queue: &Receiver<Order>,
     reports: &mpsc::UnboundedSender<Report>,
 ) -> Option<oneshot::Sender<()>> {
@@ -146,11 +139,16 @@ fn write(
         }
         let last = group.last().map(|(last, _)| *last);
         if !failed && (last.is_some() || !notes.is_empty()) {
-            match (commit(connection, peers, &group, &notes), last) {
+            match (database.commit(group.iter().flat_map(|(_, batch)| batch).chain(&notes)), last) {
                 (Ok(()), Some(last)) => reports.send(Report::Written(last)).unwrap_or_default(),
                 (Err(problem), Some(_)) => {
                     failed = true;
-                    reports.send(Report::Failed(problem.to_string())).ok();
+                    let reason = problem.to_string();
+                    // Reopening would not help, nor find damage in pages that only commits use.
+                    if classify(&database.path, problem).is_corrupt() {
+                        reports.send(Report::Scrubbed { sound: false }).ok();
+                    }
+                    reports.send(Report::Failed(reason)).ok();
                 }
                 (Ok(()), None) => {}
                 (Err(problem), None) => tracing::warn!(%problem, "cannot write to the audit log; entries were lost"),
@@ -166,38 +164,68 @@ fn write(
     None
 }
 
-fn commit(
-    connection: &Connection,
-    peers: &Path,
-    group: &[(WriteId, Vec<Row>)],
-    notes: &[Row],
-) -> rusqlite::Result<()> {
-    let transaction = connection.unchecked_transaction()?;
-    let mut import_record = None;
-    for Row { table, key, value } in group.iter().flat_map(|(_, batch)| batch).chain(notes) {
-        if *table == Table::Audit {
-            trail::add(&transaction, key, value.as_deref().unwrap_or_default())?;
-            continue;
+/// An open, locked database. Its methods block: a node calls them on the writing thread, and the simulator directly.
+pub struct Database {
+    pub(super) connection: Connection,
+    pub(super) checksums: Checksums,
+    pub(super) path: PathBuf,
+    pub(super) peers: PathBuf,
+    /// Declared last, so that it is released after the connection is closed.
+    pub(super) _lock: File,
+}
+
+impl Database {
+    /// The connection, through which tests inject faults.
+    pub fn connection(&self) -> &Connection {
+        &self.connection
+    }
+
+    /// Runs the integrity check of [`Store::scrub`].
+    ///
+    /// # Errors
+    /// The database cannot be read, for a reason other than damage.
+    pub fn is_intact(&self, auditor: &Auditor) -> Result<bool, StoreError> {
+        check(&self.path, auditor)
+    }
+
+    /// Writes the rows in one transaction.
+    ///
+    /// # Errors
+    /// The transaction failed. Unless it had only audit entries, the database must be reopened before the next commit.
+    pub fn commit<'a>(&mut self, rows: impl IntoIterator<Item = &'a Row>) -> rusqlite::Result<()> {
+        let Database { connection, checksums, peers, .. } = self;
+        // A deferred transaction that reads first would fail instead of waiting for another program's write lock.
+        let transaction = Transaction::new(connection, TransactionBehavior::Immediate)?;
+        let (mut import_record, mut meta, mut changed, mut pinned) = (None, None, false, false);
+        for row @ Row { table, key, value } in rows {
+            match table {
+                Table::Audit => trail::add(&transaction, key, value.as_deref().unwrap_or_default())?,
+                Table::Imports => import_record = value.as_deref(),
+                Table::Meta if key == META_KEY => meta = value.as_deref(),
+                _ => {
+                    checksums.replace(&transaction, row)?;
+                    match value {
+                        Some(value) => transaction.prepare_cached(put(*table))?.execute((key, value))?,
+                        None => transaction.prepare_cached(delete(*table))?.execute([key])?,
+                    };
+                    changed = true;
+                    pinned |= *table == Table::Pinned;
+                }
+            }
         }
-        if *table == Table::Imports {
-            import_record = value.as_deref();
-            continue;
+        if changed || meta.is_some() {
+            checksums.store(&transaction, meta)?;
         }
-        match value {
-            Some(value) => transaction.prepare_cached(put(*table))?.execute((key, value))?,
-            None => transaction.prepare_cached(delete(*table))?.execute([key])?,
-        };
+        transaction.commit()?;
+        // The record follows the transaction: after a crash between the two, the next start derives it from the database.
+        if let Some(record) = import_record {
+            imports::write(&imports::beside(peers), record);
+        }
+        if pinned && let Err(problem) = pins::keep(peers, connection) {
+            tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
+        }
+        Ok(())
     }
-    transaction.commit()?;
-    // The record follows the transaction: after a crash between the two, the next start derives it from the database.
-    if let Some(record) = import_record {
-        imports::write(&imports::beside(peers), record);
-    }
-    let pinned = group.iter().flat_map(|(_, batch)| batch).any(|row| row.table == Table::Pinned);
-    if pinned && let Err(problem) = pins::keep(peers, connection) {
-        tracing::warn!(%problem, path = %peers.display(), "cannot write the pinned peers file");
-    }
-    Ok(())
 }
 
 pub(super) fn put(table: Table) -> &'static str {
@@ -205,6 +233,9 @@ pub(super) fn put(table: Table) -> &'static str {
         Table::Cells => "INSERT OR REPLACE INTO cells (key, value) VALUES (?1, ?2)",
         Table::Marks => "INSERT OR REPLACE INTO marks (key, value) VALUES (?1, ?2)",
         Table::Records => "INSERT OR REPLACE INTO records (key, value) VALUES (?1, ?2)",
+        Table::Expiring if mutants::on(Mutant::SqliteKeepsFirstEntry) => {
+            "INSERT OR IGNORE INTO expiring (key, value) VALUES (?1, ?2)"
+        }
         Table::Expiring => "INSERT OR REPLACE INTO expiring (key, value) VALUES (?1, ?2)",
         Table::Pinned => "INSERT OR REPLACE INTO pinned (key, value) VALUES (?1, ?2)",
         Table::Secrets => "INSERT OR REPLACE INTO secrets (key, value) VALUES (?1, ?2)",

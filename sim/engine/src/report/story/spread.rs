@@ -99,7 +99,10 @@ impl Tale<'_> {
     /// Explains why nodes never got the change: what became of the messages that carried it to them.
     fn missing(&mut self, place: Place, nodes: &[usize]) {
         let mut alike: BTreeMap<String, (Vec<usize>, Vec<Place>)> = BTreeMap::new();
-        for node in nodes {
+        let (item, later) = (&self.history.items[place], &self.history.items[place + 1..]);
+        let versions = later.iter().filter(|later| item.is_record && later.is_record && later.author == item.author);
+        // A node that has a later version of a record does not lack the earlier one.
+        for node in nodes.iter().filter(|node| !versions.clone().any(|later| later.is_held(**node, self.end))) {
             let (why, messages) = self.fates(place, *node);
             let (lack, all) = alike.entry(why).or_default();
             lack.push(*node);

@@ -1,0 +1,19 @@
+//! Mutants of the SQLite store.
+
+use symbolon_core::mutants::Mutant::*;
+
+use super::member::Noticed::ByTurmoilSeeds;
+use super::member::{CatalogueEntry, bug};
+use crate::worlds::core_mode::Planted::Core;
+
+pub(super) const BUGS: &[CatalogueEntry] = &[
+    bug("sqlite-keeps-first-entry", Core(SqliteKeepsFirstEntry), ByTurmoilSeeds(283))
+        .does("SQLite does not store an update of a revocation.")
+        .breaks("guarantee: a node that has received a revocation never accepts that credential again"),
+    bug("row-damage-unrecognized", Core(RowDamageUnrecognized), ByTurmoilSeeds(283))
+        .does("A row of the wrong type stops the node instead of starting recovery.")
+        .breaks("manual: a damaged database is set aside"),
+    bug("row-checksum-ignored", Core(RowChecksumIgnored), ByTurmoilSeeds(70))
+        .does("A node starts although a row outside the digest is changed or missing.")
+        .breaks("manual: a damaged database is set aside"),
+];

@@ -1,0 +1,105 @@
+//! Mutants that the model of the mixed workload catches.
+
+use symbolon_core::mutants::Mutant::*;
+
+use super::member::Noticed::{BySeeds, ByTurmoilSeeds};
+use super::member::{CatalogueEntry, bug};
+use crate::worlds::core_mode::Planted::Core;
+
+const AVAILABILITY: &str = "guarantee: a node serves exactly when it does not know that it is missing changes";
+const REVOCATION: &str = "guarantee: an event revokes exactly the documented credentials, permanently";
+const SIGN_IN: &str = "manual: a session has only the factors and the freshness that its user proved";
+const MAIL: &str = "manual: a node retries an email after a temporary failure";
+
+pub(super) const BUGS: &[CatalogueEntry] = &[
+    bug("unconfirmed-node-writes", Core(UnconfirmedNodeWrites), BySeeds(1))
+        .does("An unconfirmed node accepts changes other than restrictions.")
+        .breaks(AVAILABILITY),
+    bug("dead-peer-awaited", Core(DeadPeerAwaited), BySeeds(1))
+        .does("Lookups wait for unreachable peers, and return 503.")
+        .breaks(AVAILABILITY),
+    bug("announcement-never-expires", Core(AnnouncementNeverExpires), BySeeds(1))
+        .does("Changes that a dead peer announced cause 503 permanently.")
+        .breaks(AVAILABILITY),
+    bug("wrong-guess-unavailable", Core(WrongGuessUnavailable), BySeeds(1))
+        .does("A wrong password returns 503 if a peer does not respond.")
+        .breaks(AVAILABILITY),
+    bug("purge-is-final", Core(PurgeIsFinal), BySeeds(1))
+        .does("A fast clock deletes revocations immediately.")
+        .breaks(REVOCATION),
+    bug("slow-clock-shortens-cutoffs", Core(SlowClockShortensCutoffs), BySeeds(1))
+        .does("A cutoff that was written under a slow clock expires early.")
+        .breaks(REVOCATION),
+    bug("cutoff-expires-during-partition", Core(CutoffExpiresDuringPartition), BySeeds(1))
+        .does("A session from a partitioned node outlives the cutoff that revokes it.")
+        .breaks(REVOCATION),
+    bug("cluster-revocation-expires", Core(ClusterRevocationExpires), BySeeds(1))
+        .does("API tokens become valid again when the cluster's cutoff expires.")
+        .breaks(REVOCATION),
+    bug("consent-revocation-expires", Core(ConsentRevocationExpires), BySeeds(1))
+        .does("Consents become valid again when a cutoff expires.")
+        .breaks(REVOCATION),
+    bug("access-revocation-expires", Core(AccessRevocationExpires), BySeeds(1))
+        .does("Revoking an app's access misses an app password on an isolated node.")
+        .breaks(REVOCATION),
+    bug("only-app-passwords-swept", Core(OnlyAppPasswordsSwept), BySeeds(1))
+        .does("An older node's cutoff is not made permanent for tokens and consents.")
+        .breaks(REVOCATION),
+    bug("app-password-outlives-provider", Core(AppPasswordOutlivesProvider), BySeeds(1))
+        .does("App passwords work without a recent sign-in at the provider.")
+        .breaks(REVOCATION),
+    bug("fixed-mcp-client-outlives-revocation", Core(FixedMcpClientOutlivesRevocation), BySeeds(1))
+        .does("An app's tokens survive the revocation of their MCP server.")
+        .breaks(REVOCATION),
+    bug("fixed-mcp-client-keeps-scope", Core(FixedMcpClientKeepsScope), BySeeds(1))
+        .does("An app receives a scope that its MCP server has removed.")
+        .breaks(REVOCATION),
+    bug("registration-ignores-user", Core(RegistrationIgnoresUser), BySeeds(1))
+        .does("A deleted user's token registers an app.")
+        .breaks(REVOCATION),
+    bug("revoked-refresh-token-signs-out", Core(RevokedRefreshTokenSignsOut), BySeeds(1))
+        .does("A revoked refresh token ends its session.")
+        .breaks(REVOCATION),
+    bug("revoked-site-cookie-signs-out", Core(RevokedSiteCookieSignsOut), BySeeds(1))
+        .does("A revoked site cookie ends its session.")
+        .breaks(REVOCATION),
+    bug("ldap-lists-ended-accounts", Core(LdapListsEndedAccounts), ByTurmoilSeeds(1))
+        .does("LDAP lists users whose directory account has ended.")
+        .breaks(REVOCATION),
+    bug("api-token-outlives-creator", Core(ApiTokenOutlivesCreator), BySeeds(1))
+        .does("An API token for another owner survives its creator.")
+        .breaks(REVOCATION),
+    bug("node-invitation-outlives-creator", Core(NodeInvitationOutlivesCreator), BySeeds(1))
+        .does("A node invitation survives its creator.")
+        .breaks(REVOCATION),
+    bug("pruned-token-ends-links", Core(PrunedTokenEndsLinks), BySeeds(1))
+        .does("Pruning an expired API token revokes its links.")
+        .breaks(REVOCATION),
+    bug("first-factor-ends-links", Core(FirstFactorEndsLinks), BySeeds(1))
+        .does("Enrolling a first factor revokes the links that the user created.")
+        .breaks(REVOCATION),
+    bug("silent-upstream-counts-as-fresh", Core(SilentUpstreamCountsAsFresh), BySeeds(1))
+        .does("A silent sign-in at a provider counts as fresh.")
+        .breaks(SIGN_IN),
+    bug("trusted-browser-renews-auth-time", Core(TrustedBrowserRenewsAuthTime), BySeeds(1))
+        .does("A trusted browser makes a provider's old sign-in fresh.")
+        .breaks(SIGN_IN),
+    bug("site-check-while-stale", Core(SiteCheckWhileStale), BySeeds(1))
+        .does("A node that is missing changes answers forward auth checks.")
+        .breaks(AVAILABILITY),
+    bug("saml-echoes-context", Core(SamlEchoesContext), BySeeds(1))
+        .does("An assertion states whichever authentication context the app requested.")
+        .breaks(SIGN_IN),
+    bug("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(1))
+        .does("An email is not sent again after a temporary failure.")
+        .breaks(MAIL),
+    bug("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(56))
+        .does("A consent is invalid if its node's clock is behind the app's creation.")
+        .breaks(REVOCATION),
+    bug("stale-node-mails-links", Core(StaleNodeMailsLinks), BySeeds(52))
+        .does("A node that is missing changes emails reset links.")
+        .breaks(AVAILABILITY),
+    bug("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(1747))
+        .does("A returning node revives expired cutoffs, which revoke new credentials.")
+        .breaks(REVOCATION),
+];

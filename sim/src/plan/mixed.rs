@@ -1,0 +1,129 @@
+//! Generates plans in which operations of all features overlap each other and every fault. Each seed concentrates on a
+//! random subset of the operations, users and apps, so that they collide.
+
+use super::draw::step;
+use super::everyday::pick;
+use super::fault_schedule::draw_faults;
+use super::verb::Perform;
+use super::{Act, KeyedRng, Plan, Span, What};
+use crate::workload::{APPS, CALLERS, Operation, USERS};
+
+const PURPOSE: u64 = 73;
+/// The population is created at these times. The second attempt completes what a starting cluster refused.
+const SETUP_MS: [u64; 2] = [700, 2_800];
+/// More than the smaller tables and quotas allow.
+const BURST: u32 = 110;
+
+/// The mixed plan of a seed.
+pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
+    let ((mut plan, windows), rng) = (draw_faults(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
+    let (mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
+    let first = (0..nodes).find(|node| plan.is_current(*node as usize)).unwrap_or_default();
+    let populate = Perform { name: "populate".into(), ..Perform::default() };
+    let mut steps = Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first, populate.clone().into())));
+    let total_ms: u64 = windows.iter().map(|window| window.end - window.start).sum();
+    let count = rng.at(1).between(70, 130);
+    for (index, window) in windows.iter().enumerate() {
+        let rng = rng.at(2).at(index as u64);
+        let operations = mix.operations(rng);
+        for number in 0..(count * (window.end - window.start)).div_ceil(total_ms) {
+            let rng = rng.at(number);
+            let (operation, at_ms) = (pick(rng.at(0), &operations), rng.at(1).between(window.start, window.end));
+            plan.until = plan.until.max(Span::of_ms(at_ms + operation.duration_ms));
+            let (perform, node) = (mix.step(operation, rng.at(2)), rng.at(3).below(nodes));
+            for earlier in
+                operation.after.iter().filter_map(|name| Operation::named(name)).filter(|_| rng.at(4).permille(600))
+            {
+                let mut before = mix.step(earlier, rng.at(5));
+                for (valid, own, shared) in
+                    [(earlier.users, &mut before.user, &perform.user), (earlier.apps, &mut before.app, &perform.app)]
+                {
+                    if valid.contains(&shared.as_str()) {
+                        own.clone_from(shared);
+                    }
+                }
+                let (at_ms, other) = (at_ms - rng.at(6).below(1_000), rng.at(7).below(nodes));
+                steps.push(step(at_ms, pick(rng.at(8), &[node, other]), before.into()));
+            }
+            steps.push(step(at_ms, node, perform.into()));
+        }
+    }
+    plan.acts.extend(steps.into_iter().map(|step| Act { line: 0, scene: None, what: What::Step(step) }));
+    plan.acts.sort_by_key(|act| if let What::Step(step) = &act.what { step.at } else { None });
+    plan
+}
+
+/// The choices of one seed. A list repeats its frequent items.
+struct Mix {
+    enabled: Vec<&'static Operation>,
+    users: [&'static str; 3],
+    apps: [&'static str; 3],
+    callers: [&'static str; 6],
+    /// The operation that is sometimes repeated many times.
+    burst: Option<&'static str>,
+    is_turmoil: bool,
+}
+
+/// Draws are keyed by name, so that a new operation does not change which others a seed enables.
+fn keyed(rng: KeyedRng, operation: &Operation) -> KeyedRng {
+    operation.name.bytes().fold(rng, |rng, byte| rng.at(byte.into()))
+}
+
+impl Mix {
+    fn new(rng: KeyedRng, is_turmoil: bool) -> Mix {
+        let users = [0, 0, rng.at(7).below(2)].map(|index| pick(rng.at(0).at(index), USERS));
+        let apps = [0, 0, rng.at(8).below(2)].map(|index| pick(rng.at(1).at(index), APPS));
+        // One revocation hides the failure of another, so many seeds enable only a few.
+        let share = pick(rng.at(2), &[120, 250, 500]);
+        let is_enabled = |operation: &&Operation| {
+            let fits =
+                |valid: &[&str], chosen: &[&str]| valid.is_empty() || valid.iter().any(|it| chosen.contains(it));
+            let permille = match operation.is_routine {
+                _ if operation.needs_http && !is_turmoil => 0,
+                _ if operation.duration_ms > 0 => 100,
+                _ if !fits(operation.users, &users) || !fits(operation.apps, &apps) => share / 2,
+                true => 800,
+                // An operation for one particular user or app fits few seeds.
+                false if operation.users.len() == 1 || operation.apps.len() == 1 => 600,
+                false => share,
+            };
+            keyed(rng.at(3), operation).permille(permille)
+        };
+        let enabled: Vec<_> = Operation::all().filter(is_enabled).collect();
+        let creations: Vec<_> = Operation::all().filter(|it| it.is_routine && it.name.starts_with("add-")).collect();
+        let burst = (!is_turmoil && rng.at(5).permille(100)).then(|| pick(rng.at(6), &creations).name);
+        let callers = ["", "", CALLERS[0], CALLERS[0], CALLERS[1], pick(rng.at(4), CALLERS)];
+        Mix { enabled, users, apps, callers, burst, is_turmoil }
+    }
+
+    /// The operations of one period: the routine ones, and about half of the others.
+    fn operations(&self, rng: KeyedRng) -> Vec<&'static Operation> {
+        let times = |operation: &Operation| match operation.is_routine {
+            true => operation.weight,
+            false => 3 * operation.weight * usize::from(keyed(rng, operation).permille(500)),
+        };
+        let mut operations: Vec<_> = self.enabled.iter().flat_map(|it| std::iter::repeat_n(*it, times(it))).collect();
+        // Probes present every credential to the core, but only requests reach the server's handlers and caches.
+        for (name, divisor) in [("present", if self.is_turmoil { 4 } else { 12 }), ("populate", 40)] {
+            let count = operations.len() / divisor + 1;
+            operations.extend(Operation::named(name).into_iter().cycle().take(count));
+        }
+        operations
+    }
+
+    fn step(&self, operation: &Operation, rng: KeyedRng) -> Perform {
+        let choose = |rng: KeyedRng, valid: &[&str], preferred: &[&str]| {
+            let preferred: Vec<&str> = preferred.iter().copied().filter(|name| valid.contains(name)).collect();
+            let names = if preferred.is_empty() || rng.permille(200) { valid } else { &preferred };
+            if names.is_empty() { String::new() } else { pick(rng.at(0), names).to_owned() }
+        };
+        Perform {
+            name: operation.name.to_owned(),
+            user: choose(rng.at(1), operation.users, &self.users),
+            app: choose(rng.at(2), operation.apps, &self.apps),
+            by: if operation.has_caller() { pick(rng.at(3), &self.callers) } else { "" }.to_owned(),
+            variant: rng.at(4).below(10_000),
+            times: (self.burst == Some(operation.name) && rng.at(5).permille(300)).then_some(BURST),
+        }
+    }
+}

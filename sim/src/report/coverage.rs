@@ -1,0 +1,160 @@
+//! Sums up what runs exercise: routes, collections, credential kinds, coverage points, and operations under faults.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::Serialize;
+use symbolon_core::state::{CredentialKind, TABLE};
+use symbolon_engine::report::skipped;
+
+use crate::coverage::Situation;
+use crate::plan::verb::Kind;
+use crate::plan::{Span, Step, Verb, What};
+use crate::worlds::stage::end::Verdict;
+use crate::worlds::turmoil_mode::route_list;
+
+type Counts = BTreeMap<String, u64>;
+
+/// Routes, collections, credential kinds and coverage points that no run reached have a count of zero.
+#[derive(Default, Serialize)]
+pub struct CoverageReport {
+    pub runs: u64,
+    pub failed_seeds: Vec<u64>,
+    /// Successful responses, by method and path pattern.
+    pub routes: Counts,
+    /// Error responses, and redirects to the sign-in page.
+    pub refusals: Counts,
+    /// The runs that wrote each collection.
+    pub collections: Counts,
+    /// The model's checks of each credential kind.
+    pub credentials: Counts,
+    /// The runs that reached each coverage point.
+    pub points: Counts,
+    pub verdicts: Counts,
+    pub outcomes: Counts,
+    /// The fault steps that have a duration.
+    pub faults: Counts,
+    /// How often each operation began while each fault was in force on any node.
+    pub pairs: BTreeMap<String, Counts>,
+}
+
+impl CoverageReport {
+    /// An empty report. Only turmoil mode has routes.
+    pub fn new(has_routes: bool) -> CoverageReport {
+        let routes = route_list().into_iter().filter(|_| has_routes);
+        CoverageReport {
+            routes: routes.map(|(method, path)| (format!("{method} {path}"), 0)).collect(),
+            collections: TABLE.iter().map(|kind| (kind.name.into(), 0)).collect(),
+            credentials: CredentialKind::ALL.iter().map(|kind| (format!("{kind:?}"), 0)).collect(),
+            points: Situation::of_seeds().map(|point| (point.name().into(), 0)).collect(),
+            ..CoverageReport::default()
+        }
+    }
+
+    pub fn add(&mut self, run: &Verdict) {
+        self.runs += 1;
+        self.failed_seeds.extend(run.failure.as_ref().map(|_| run.plan.seed));
+        let [served, refused] = ["served", "refused"].map(|group| {
+            let requests = run.tally.group(group).into_iter();
+            requests.filter_map(|(request, count)| Some((self.route(&request)?.clone(), count))).collect::<Vec<_>>()
+        });
+        sum(&mut self.routes, served);
+        sum(&mut self.refusals, refused);
+        sum(&mut self.collections, run.tally.group("collection"));
+        sum(&mut self.credentials, run.tally.group("credential"));
+        sum(&mut self.verdicts, run.tally.group("verdict"));
+        sum(&mut self.outcomes, run.tally.group("outcome"));
+        let points = Situation::ALL.iter().filter(|point| run.coverage.times(**point) > 0);
+        sum(&mut self.points, points.map(|point| (point.name(), 1)));
+        self.add_pairs(run);
+    }
+
+    /// The route of a request. As in the router, a literal segment takes precedence over a parameter.
+    fn route(&self, request: &str) -> Option<&String> {
+        // `{` sorts after the characters of literal segments.
+        self.routes.keys().find(|route| {
+            let mut segments = request.split('/');
+            route.split('/').all(|part| segments.next().is_some_and(|next| next == part || part.starts_with('{')))
+                && segments.next().is_none()
+        })
+    }
+
+    fn add_pairs(&mut self, run: &Verdict) {
+        let mut faults: Vec<(&Step, u64)> = Vec::new();
+        for done in &run.acts {
+            let Some(What::Step(step)) = run.plan.acts.get(done.act).map(|act| &act.what) else { continue };
+            if done.saw.as_ref().is_ok_and(|saw| saw.starts_with(skipped::PREFIX)) {
+                continue;
+            }
+            faults.retain(|(fault, end_ms)| done.began_ms < *end_ms && !may_end(step, fault));
+            let keys = serde_json::to_value(&step.verb).unwrap_or_default();
+            if step.verb.kind() == Kind::Request {
+                let name = keys["perform"].as_str().or(keys["operation"].as_str()).unwrap_or(step.verb.key());
+                let in_force: BTreeMap<_, _> = faults.iter().map(|(fault, _)| (fault.verb.key(), 1)).collect();
+                sum(self.pairs.entry(name.into()).or_default(), in_force);
+            } else if step.verb.is_fault()
+                && let Ok(lasts) = serde_json::from_value::<Span>(keys["for"].clone())
+            {
+                faults.push((step, done.began_ms + lasts.ms()));
+                sum(&mut self.faults, [(step.verb.key(), 1)]);
+            }
+        }
+    }
+}
+
+/// Whether a step can end a fault before its time is over.
+fn may_end(step: &Step, fault: &Step) -> bool {
+    match step.verb {
+        Verb::Heal(_) => matches!(fault.verb, Verb::Partition(_) | Verb::Cut(_) | Verb::Clog(_)),
+        Verb::Restart(_) | Verb::Resume(_) => step.on == fault.on,
+        _ => false,
+    }
+}
+
+fn sum(total: &mut Counts, counts: impl IntoIterator<Item = (impl Into<String>, u64)>) {
+    counts.into_iter().for_each(|(name, count)| *total.entry(name.into()).or_default() += count);
+}
+
+fn share(part: u64, all: u64) -> String {
+    format!("{part} of {all} ({}%)", part * 100 / all.max(1))
+}
+
+impl fmt::Display for CoverageReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{} seeds, {} failed", self.runs, self.failed_seeds.len())?;
+        self.failed_seeds.iter().try_for_each(|seed| writeln!(f, "  FAILED: seed {seed}"))?;
+        let groups = [
+            ("routes", &self.routes),
+            ("collections written", &self.collections),
+            ("credential kinds", &self.credentials),
+            ("coverage points", &self.points),
+        ];
+        for (title, counts) in groups.into_iter().filter(|(_, counts)| !counts.is_empty()) {
+            let missed: Vec<_> = counts.keys().filter(|name| counts[*name] == 0).collect();
+            writeln!(f, "\n{title}: {}", share((counts.len() - missed.len()) as u64, counts.len() as u64))?;
+            for name in missed {
+                let how = if self.refusals.contains_key(name) { "only refused" } else { "not reached" };
+                writeln!(f, "  {how:<12}  {name}")?;
+            }
+        }
+        let (reached, all) = (self.pairs.values().flatten().count(), self.pairs.len() * self.faults.len());
+        writeln!(f, "\npairs of operation and fault: {}", share(reached as u64, all as u64))?;
+        for (operation, met) in self.pairs.iter().filter(|(_, met)| met.len() < self.faults.len()) {
+            let missed: Vec<_> = self.faults.keys().filter(|fault| !met.contains_key(*fault)).cloned().collect();
+            let missed = if met.is_empty() { "any fault".into() } else { missed.join(", ") };
+            writeln!(f, "  {operation}: never during {missed}")?;
+        }
+        let all: u64 = self.verdicts.values().sum();
+        writeln!(f, "\ndefinite verdicts: {}", share(all - self.verdicts.get("either").unwrap_or(&0), all))?;
+        for (name, count) in self.verdicts.iter().chain(&self.credentials).filter(|(_, count)| **count > 0) {
+            writeln!(f, "  {count:>8}  {name}")?;
+        }
+        let mut outcomes: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for (name, count) in &self.outcomes {
+            let (operation, outcome) = name.rsplit_once(' ').unwrap_or((name, ""));
+            outcomes.entry(operation).or_default().push(format!("{count} {outcome}"));
+        }
+        writeln!(f, "\noutcomes: {}", self.outcomes.values().sum::<u64>())?;
+        outcomes.iter().try_for_each(|(operation, counts)| writeln!(f, "  {operation}: {}", counts.join(", ")))
+    }
+}

@@ -1,0 +1,208 @@
+//! The OAuth clients that errands use, and what administrators do to them. The clients cover the different methods of
+//! client authentication.
+
+use std::fmt;
+
+use symbolon_core::admin::{CreateGiven, DeleteClient, EditGroup, Given, PutPlain, RotateSecret, new_client};
+use symbolon_core::state::Kind;
+
+use super::request::{KIOSK_HOST, Request};
+use super::*;
+
+pub(super) const ORDERS: &str = "https://orders.example";
+pub(super) const STOCK: &str = "https://stock.example";
+pub(super) const FILES: &str = "https://files.example";
+/// The redirect URI of [`App::Phone`] at which any program on the person's machine could listen.
+pub(super) const LOOPBACK: &str = "http://127.0.0.1/back";
+/// The groups that errands use. One name is a prefix of the other, to catch lookups that match by prefix.
+pub(super) const GROUPS: [&str; 2] = ["staff", "staff-alumni"];
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum App {
+    /// The app that sends its secret in the `Authorization` header and needs no PKCE. Its ID tokens contain the user's
+    /// claims, and its `groups` claim is limited to one group.
+    #[default]
+    Wiki,
+    /// The app that sends its secret in the form body, needs the user's consent, and gets pairwise subjects.
+    Shop,
+    /// A public client, whose refresh tokens rotate.
+    Phone,
+    /// A public client with DPoP.
+    Wallet,
+    /// The app that follows FAPI 2.0: it uses `private_key_jwt`, pushed authorization requests and DPoP.
+    Bank,
+    /// The app that authenticates with a TLS client certificate, to which its access tokens are bound.
+    Kiosk,
+    /// The service for which the apps above get tokens. It exchanges them for tokens for [`App::Stock`].
+    Orders,
+    Stock,
+    /// A properly registered client that presents the codes and tokens of other apps.
+    #[serde(skip_deserializing)]
+    Stranger,
+    /// The client that may introspect every token.
+    #[serde(skip_deserializing)]
+    Auditor,
+}
+
+impl App {
+    pub const FOR_PEOPLE: [App; 6] = [App::Wiki, App::Shop, App::Phone, App::Wallet, App::Bank, App::Kiosk];
+
+    pub(super) fn is_public(self) -> bool {
+        matches!(self, App::Phone | App::Wallet)
+    }
+
+    pub(super) fn has_access_token_claims(self) -> bool {
+        matches!(self, App::Wiki | App::Shop | App::Orders)
+    }
+
+    pub(super) fn uses_dpop(self) -> bool {
+        matches!(self, App::Wallet | App::Bank)
+    }
+
+    pub(super) fn address(self, path: &str) -> String {
+        format!("https://{self}.example/{path}")
+    }
+
+    pub(super) fn access_ttl_s(self) -> u64 {
+        match self {
+            App::Shop => 2 * MINUTE_S,
+            App::Phone | App::Kiosk => DAY_S,
+            _ => HOUR_S,
+        }
+    }
+
+    pub(super) fn profile(self) -> Value {
+        let mut grants = vec!["authorization_code", "refresh_token"];
+        grants.extend((self != App::Bank).then_some(devices::GRANT));
+        grants.extend((!self.is_public()).then_some("client_credentials"));
+        if matches!(self, App::Orders | App::Stranger) {
+            grants.extend([services::EXCHANGE, services::JWT_BEARER]);
+        }
+        let mut profile = json!({
+            "client_name": self,
+            "grant_types": grants,
+            "scope": "read write",
+            "audience": [ORDERS, FILES],
+            "access_token_ttl_s": self.access_ttl_s(),
+            "access_token_claims": self.has_access_token_claims(),
+            "authorization_details_types": ["payment"],
+            "redirect_uris": [self.address("back")],
+            "post_logout_redirect_uris": [self.address("bye")],
+            "backchannel_logout_uri": self.address("logout"),
+        });
+        for (field, value) in self.particulars().as_object().into_iter().flatten() {
+            profile[field] = value.clone();
+        }
+        profile
+    }
+
+    fn particulars(self) -> Value {
+        let (method, keys) = ("token_endpoint_auth_method", keys::OWN.jwks());
+        match self {
+            App::Wiki => {
+                json!({ "pkce_optional": true, "id_token_claims": true, "token_groups": [GROUPS[0]], "jwks": keys })
+            }
+            App::Shop => {
+                json!({ method: "client_secret_post", "consent_required": true, "subject_type": "pairwise" })
+            }
+            App::Phone => json!({ method: "none", "redirect_uris": [self.address("back"), LOOPBACK] }),
+            App::Wallet => json!({ method: "none", "dpop_bound_access_tokens": true }),
+            App::Bank => json!({ method: "private_key_jwt", "jwks": keys, "fapi2": true }),
+            App::Kiosk => json!({
+                method: "tls_client_auth",
+                "tls_client_auth_san_dns": KIOSK_HOST,
+                "tls_client_certificate_bound_access_tokens": true,
+            }),
+            App::Orders => json!({ "audience": [ORDERS] }),
+            App::Stock => json!({ "audience": [STOCK] }),
+            App::Stranger => json!({ "audience": [], "subject_type": "pairwise", "scope": "read register_clients" }),
+            App::Auditor => json!({ "audience": [], "introspects_all": true }),
+        }
+    }
+}
+
+impl fmt::Display for App {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
+}
+
+/// The plain collection with this name.
+pub(crate) fn collection(name: &str) -> &'static Kind {
+    Kind::plain().find(|(kind, _)| kind.name == name).expect("errands name collections that exist").0
+}
+
+impl Caller {
+    /// Sets up scopes, groups and services before the first errand, and the app of this errand if it is missing.
+    pub async fn prepare_apps(&mut self) -> Result<()> {
+        if self.ledger.secrets.is_empty() {
+            for scope in ["read", "write", "payroll", "register_clients"] {
+                self.put("scopes", scope, json!({ "description": scope })).await?;
+            }
+            for group in GROUPS.into_iter().chain([HELPERS]) {
+                self.ask(EditGroup { name: group.into(), fields: json!({}) }).await?;
+            }
+        }
+        for app in [App::Auditor, App::Stranger, App::Orders, App::Stock, self.app] {
+            self.turn_to(app).await?;
+        }
+        Ok(())
+    }
+
+    /// Makes this app the current one of the errand. A missing app is registered, perhaps under the id of a deleted
+    /// one.
+    pub async fn turn_to(&mut self, app: App) -> Result<()> {
+        self.app = app;
+        if self.ledger.secrets.contains_key(&app) {
+            return Ok(());
+        }
+        let given = Given { id: Some(app.to_string()), ..Given::default() };
+        let created = self.ask(CreateGiven(new_client(&app.profile())?, given)).await?;
+        self.ledger.secrets.insert(app, created.secret.as_deref().cloned().unwrap_or_default());
+        self.ledger.registered_s = self.now_s();
+        if matches!(app, App::Orders | App::Stranger) {
+            let rule = json!({ "audience": [STOCK], "scopes": ["read", "email"] });
+            self.put("exchange_rules", &app.to_string(), rule).await?;
+        }
+        Ok(())
+    }
+
+    pub async fn put(&self, name: &str, id: &str, fields: Value) -> Result<()> {
+        self.ask(PutPlain { kind: collection(name), id: id.into(), fields }).await.map(drop)
+    }
+
+    pub async fn rotate_secret(&mut self) -> Result<()> {
+        let app = self.app;
+        let Some(former) = self.present_secret() else { return Ok(()) };
+        let secret = self
+            .ask(RotateSecret { id: app.to_string() })
+            .await?
+            .secret
+            .context("the rotation returned no new client secret")?;
+        self.ledger.secrets.insert(app, secret.to_string());
+        self.ledger.end(Tie::FormerSecret(app), "it was rotated twice");
+        self.hold(former.ends_with([Tie::FormerSecret(app)]).until(self.now_s() + HOUR_S)).map(drop)
+    }
+
+    pub async fn delete_app(&mut self) -> Result<()> {
+        let app = self.app;
+        self.present_secret().map(|secret| self.hold(secret)).transpose()?;
+        self.ask(DeleteClient { id: app.to_string() }).await?;
+        self.ledger.secrets.remove(&app);
+        self.ledger.end(Tie::App(app), "the app was deleted");
+        self.ledger.people.values_mut().for_each(|account| account.consents.retain(|(other, _)| *other != app));
+        self.ledger.sessions.iter_mut().for_each(|session| session.id_tokens.retain(|(other, _)| *other != app));
+        Ok(())
+    }
+
+    /// The app's current client secret, as a credential for the ledger. `None` if the app has no secret.
+    fn present_secret(&self) -> Option<Credential> {
+        let app = self.app;
+        let secret = self.ledger.secrets.get(&app).filter(|secret| !secret.is_empty())?.clone();
+        let credential = Credential::new(format!("a previous client secret for {app}"), move |probe, ledger| {
+            Ok(probe.grants(&Request::grant(probe, ledger, app, "client_credentials").with_secret(app, &secret)))
+        });
+        Some(credential.ends_with([Tie::App(app)]))
+    }
+}

@@ -1,0 +1,156 @@
+//! An errand asks a node in one of two ways: with a real request, or with a probe that changes nothing.
+
+use std::cell::Cell;
+use std::error::Error;
+use std::sync::Arc;
+
+use symbolon_core::ask::{self, AnyAnswer, AnyQuestion, Known, Outcome, Question, Work, Worked, typed};
+use symbolon_core::crypto::Crypto;
+use symbolon_core::state::View;
+use symbolon_core::time::{Now, Tick, Wall};
+
+use super::ledger::Account;
+use super::*;
+use crate::plan::KeyedRng;
+use crate::worlds::core_mode::crypto::{Source, crypto};
+use crate::worlds::simulated;
+
+/// One errand that is under way.
+pub(super) struct Caller {
+    pub replica: Transport,
+    pub ledger: Ledger,
+    pub who: Who,
+    pub app: App,
+    chance: Cell<KeyedRng>,
+    crypto: Crypto,
+}
+
+/// A snapshot of a node's state and clock, which tells what the node would answer. Any changes that a request would
+/// make are discarded.
+#[derive(Clone)]
+pub(crate) struct Probe {
+    pub view: Arc<View>,
+    pub now: Now,
+    pub crypto: Crypto,
+}
+
+impl Caller {
+    pub fn new(replica: Transport, errand: &Errand, mut ledger: Ledger) -> Caller {
+        ledger.errands += 1;
+        let crypto = crypto(Arc::new(Source::new(ledger.errands as u64)));
+        let chance = Cell::new(KeyedRng::of(errand.variant, 0));
+        Caller { replica, ledger, who: errand.person, app: errand.app, chance, crypto }
+    }
+
+    pub async fn look(&mut self) -> Result<()> {
+        self.ledger.present_all(&self.probe())?;
+        self.compare_why()?;
+        self.present_over_http().await
+    }
+
+    /// Sends a real request to the node, and fails if the node refuses it.
+    pub async fn ask<T, E, Q>(&self, question: Q) -> Result<T>
+    where
+        Q: Question<Answer = Result<T, E>>,
+        E: Error + Send + Sync + 'static,
+    {
+        let answer = self.replica.pose(question).await.and_then(|answer| Ok(answer?));
+        answer.with_context(|| format!("a valid request is rejected ({})", Q::NAME))
+    }
+
+    pub fn probe(&self) -> Probe {
+        let view = self.replica.view().expect("an errand goes on only while its node runs");
+        Probe::new(view, self.replica.now(), self.crypto.clone())
+    }
+
+    pub fn now_s(&self) -> u64 {
+        self.replica.now().wall.seconds()
+    }
+
+    pub fn hold(&mut self, credential: Credential) -> Result<usize> {
+        self.ledger.hold(&self.probe(), credential)
+    }
+
+    pub fn is_good(&self, number: usize) -> bool {
+        self.ledger.is_good(number, &self.probe())
+    }
+
+    pub fn may_use(&self, app: App, factors: u8) -> bool {
+        self.ledger.shuts(Gate::MayUse(self.who, app, factors)).is_none()
+    }
+
+    pub fn account(&mut self) -> &mut Account {
+        self.ledger.people.get_mut(&self.who).expect("the person is added before their errand")
+    }
+
+    pub fn name(&self) -> String {
+        self.who.to_string()
+    }
+
+    pub fn one_of<T: Copy>(&self, all: &[T]) -> T {
+        all[self.below(all.len() as u64) as usize]
+    }
+
+    pub fn once_in(&self, times: u64) -> bool {
+        self.below(times) == 0
+    }
+
+    pub fn below(&self, end: u64) -> u64 {
+        self.chance.set(self.chance.get().at(1));
+        self.chance.get().below(end)
+    }
+}
+
+impl Probe {
+    pub fn new(view: Arc<View>, now: Now, crypto: Crypto) -> Probe {
+        Probe { view, now, crypto }
+    }
+
+    pub fn now_s(&self) -> u64 {
+        self.now.wall.seconds()
+    }
+
+    /// A probe of the same state, with the clock advanced by `after_s` seconds.
+    pub fn later(&self, after_s: u64) -> Probe {
+        let now = Now { wall: Wall(self.now.wall.0 + after_s * 1000), tick: Tick(self.now.tick.0 + after_s * 1000) };
+        Probe { now, ..self.clone() }
+    }
+
+    /// A random string that is unique within the run.
+    pub fn unique(&self) -> String {
+        format!("{:016x}", u64::from_le_bytes(*self.crypto.bytes()))
+    }
+
+    /// Calls a function of the core that takes a context.
+    pub fn read<T>(&self, read: impl FnOnce(&ask::Context<'_>) -> T) -> T {
+        read(&ask::Context { state: &self.view, known: &Known::default(), now: self.now, crypto: &self.crypto })
+    }
+
+    pub fn ask<Q: Question>(&self, question: Q) -> Q::Answer {
+        self.ask_with(question, &mut simulated::work)
+    }
+
+    /// The answer to a question that is about to be sent as a real request.
+    pub fn predict<Q: Question>(&self, question: &Q) -> Q::Answer {
+        typed::<Q>(self.decide(question, &mut simulated::work))
+    }
+
+    /// Asks a question. `outside` does the work that the node delegates meanwhile, such as calls to other servers.
+    pub fn ask_with<Q: Question>(&self, question: Q, outside: &mut dyn FnMut(Work) -> Worked) -> Q::Answer {
+        typed::<Q>(self.decide(&question, outside))
+    }
+
+    fn decide(&self, question: &dyn AnyQuestion, outside: &mut dyn FnMut(Work) -> Worked) -> AnyAnswer {
+        let mut known = Known::default();
+        loop {
+            let on = ask::Context { state: &self.view, known: &known, now: self.now, crypto: &self.crypto };
+            match question.decide_any(&on) {
+                Outcome::Done { answer, .. } => return answer,
+                Outcome::Missing(wanted, answer) if known.is_nowhere(&wanted) => return answer,
+                Outcome::Missing(wanted, _) => known.learn_nowhere(wanted),
+                Outcome::Work(Work::Settle(_)) => known.learn(Worked::Settled(true)),
+                Outcome::Work(work) => known.learn(outside(work)),
+            }
+        }
+    }
+}

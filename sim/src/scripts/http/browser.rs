@@ -1,0 +1,184 @@
+//! A browser with a cookie jar. It verifies the attributes of every cookie that a node sets.
+
+use symbolon_core::login::{OpenLinkSession, OpenSession, Session};
+
+use super::*;
+
+pub(super) const SESSION: &str = "symbolon_session";
+pub(super) const TICKET: &str = "symbolon_ticket";
+pub(super) const TRUSTED: &str = "symbolon_trusted";
+pub(super) const KNOWN: &str = "symbolon_browser";
+pub(super) const LINK: &str = "symbolon_link";
+
+/// Every cookie that a node may set: its name, its `SameSite` attribute, and its lifetime. The session cookie lasts as
+/// long as its session, or until the browser closes.
+const COOKIES: [(&str, &str, Option<u64>); 12] = [
+    (SESSION, "Lax", None),
+    (TICKET, "Strict", Some(5 * MINUTE_S)),
+    ("symbolon_stays", "Strict", Some(5 * MINUTE_S)),
+    ("symbolon_enrollment", "Strict", Some(15 * MINUTE_S)),
+    ("symbolon_enrollment_link", "Lax", Some(HOUR_S)),
+    (TRUSTED, "Strict", Some(30 * DAY_S)),
+    (KNOWN, "Lax", Some(365 * DAY_S)),
+    (LINK, "Lax", Some(HOUR_S)),
+    ("symbolon_earlier_links", "Lax", Some(HOUR_S)),
+    ("symbolon_pending", "Lax", Some(DAY_S)),
+    ("symbolon_journey", "Lax", Some(HOUR_S)),
+    ("symbolon_signed_out", "Lax", Some(12 * HOUR_S)),
+];
+
+/// The headers with which browsers submit a form of the issuer's own pages.
+const SAME_ORIGIN: [&[(&str, &str)]; 3] = [
+    &[("origin", ISSUER), ("sec-fetch-site", "same-origin")],
+    &[("origin", ISSUER)],
+    &[("origin", "null"), ("sec-fetch-site", "same-origin")],
+];
+
+#[derive(Clone, Default)]
+pub(super) struct Browser {
+    /// The value and the expiry time of each cookie, by name. `u64::MAX` stands for the end of the browser.
+    cookies: BTreeMap<String, (String, u64)>,
+    /// Whether the user ticked "Stay signed in" at the latest sign-in.
+    pub stays: bool,
+    /// Whether this is a script, which keeps cookies but sends none of a browser's headers.
+    pub is_script: bool,
+}
+
+/// A parsed `Set-Cookie` header.
+pub(super) struct SetCookie<'a> {
+    name: &'a str,
+    pub value: &'a str,
+    /// `None` if the cookie ends with the browser.
+    max_age_s: Option<u64>,
+    attributes: Vec<&'a str>,
+}
+
+impl<'a> SetCookie<'a> {
+    pub fn all(page: &'a Page) -> Result<Vec<SetCookie<'a>>> {
+        page.headers.get_all("set-cookie").iter().map(|header| SetCookie::parse(header.to_str()?)).collect()
+    }
+
+    fn parse(header: &'a str) -> Result<SetCookie<'a>> {
+        let mut parts = header.split(';').map(str::trim);
+        let (name, value) = parts.next().and_then(|pair| pair.split_once('=')).context("a cookie has no name")?;
+        let attributes: Vec<&str> = parts.collect();
+        let max_age_s = attributes.iter().find_map(|attribute| attribute.strip_prefix("Max-Age=")?.parse().ok());
+        ensure!(
+            !attributes.iter().any(|one| one.starts_with("Expires=")),
+            "the cookie {name} has an Expires attribute"
+        );
+        Ok(SetCookie { name, value, max_age_s, attributes })
+    }
+
+    /// The lifetime of a session cookie is checked only with a probe.
+    pub fn check(&self, probe: Option<&Probe>) -> Result<()> {
+        let SetCookie { name, value, max_age_s, attributes } = self;
+        let known = COOKIES.iter().find(|(known, ..)| known == name);
+        let (_, same_site, lifetime_s) = known.with_context(|| format!("the cookie {name} is not documented"))?;
+        for required in ["Secure", "HttpOnly", "Path=/", &format!("SameSite={same_site}")] {
+            ensure!(attributes.contains(&required), "the cookie {name} lacks {required}");
+        }
+        ensure!(
+            !attributes.iter().any(|one| one.starts_with("Domain=")),
+            "the cookie {name} is shared with other hosts"
+        );
+        let expected_s = match lifetime_s {
+            _ if value.is_empty() => 0,
+            Some(lifetime_s) => *lifetime_s,
+            None => {
+                let Some(probe) = probe else { return Ok(()) };
+                let session = probe.ask(OpenLinkSession(OpenSession { cookie: (*value).to_owned().into() }));
+                session.context("a new session cookie is invalid")?.expires.seconds().saturating_sub(probe.now_s())
+            }
+        };
+        let Some(max_age_s) = max_age_s else {
+            ensure!(*name == SESSION && !value.is_empty(), "the cookie {name} has no Max-Age");
+            return Ok(());
+        };
+        ensure!(max_age_s.abs_diff(expected_s) <= 2, "the cookie {name} lasts {max_age_s} s, not {expected_s} s");
+        Ok(())
+    }
+}
+
+impl Browser {
+    pub fn script() -> Browser {
+        Browser { is_script: true, ..Browser::default() }
+    }
+
+    pub fn with_cookie(mut self, name: &str, value: &str) -> Browser {
+        self.cookies.insert(name.to_owned(), (value.to_owned(), u64::MAX));
+        self
+    }
+
+    /// The same browser after it has lost one cookie.
+    pub fn without(mut self, name: &str) -> Browser {
+        self.cookies.remove(name);
+        self
+    }
+
+    pub fn cookie(&self, name: &str) -> Option<&str> {
+        self.cookies.get(name).map(|(value, _)| value.as_str())
+    }
+
+    /// Whether the browser keeps its session cookie when it closes.
+    pub fn keeps_session_after_closing(&self) -> bool {
+        self.cookies.get(SESSION).is_some_and(|(_, expires_s)| *expires_s != u64::MAX)
+    }
+
+    /// The session in the browser's cookie, if the node accepts it.
+    pub fn session(&self, probe: &Probe) -> Option<Session> {
+        probe.ask(OpenSession { cookie: self.cookie(SESSION)?.to_owned().into() }).ok()
+    }
+
+    /// The session with which a browser that has opened a link proves the second factor to the link's page.
+    pub fn link_session(&self, probe: &Probe) -> Option<Session> {
+        let cookie = self.cookie(LINK).and(self.cookie(SESSION))?.to_owned().into();
+        probe.ask(OpenLinkSession(OpenSession { cookie })).ok()
+    }
+}
+
+impl HttpNode {
+    /// Sends a request from a browser, with its cookies, and stores the cookies of the response. A request that changes
+    /// something comes from one of the issuer's pages, unless it already has headers.
+    pub(super) async fn browse(&self, browser: &mut Browser, mut request: HttpRequest) -> Result<Page> {
+        let now_s = self.now_s();
+        browser.cookies.retain(|_, (_, expires_s)| *expires_s > now_s);
+        let pairs: Vec<String> = browser.cookies.iter().map(|(name, (value, _))| format!("{name}={value}")).collect();
+        request.cookie = (!pairs.is_empty()).then(|| pairs.join("; "));
+        if !browser.is_script {
+            if request.method != Method::GET && request.headers.is_empty() {
+                request
+                    .headers
+                    .extend(self.one_of(&SAME_ORIGIN).iter().map(|(name, value)| (*name, value.to_string())));
+            }
+            let is_navigation = !request.path.starts_with("/api/");
+            request.headers.extend(is_navigation.then(|| ("accept", "text/html".to_owned())));
+        }
+        let page = self.send(request).await?;
+        for SetCookie { name, value, max_age_s, .. } in SetCookie::all(&page)? {
+            let expires_s = max_age_s.map_or(u64::MAX, |max_age_s| self.now_s() + max_age_s);
+            match max_age_s {
+                Some(0) => browser.cookies.remove(name),
+                _ => browser.cookies.insert(name.to_owned(), (value.to_owned(), expires_s)),
+            };
+        }
+        Ok(page)
+    }
+
+    /// Opens the address to which a page leads.
+    pub(super) async fn follow(&self, browser: &mut Browser, page: &Page) -> Result<Page> {
+        let next = page.next().filter(|address| address.starts_with('/'));
+        self.browse(browser, get(&next.with_context(|| format!("{}, expected a redirect", page.summary()))?)).await
+    }
+
+    /// Changes some fields of a page's form, and submits it.
+    pub(super) async fn submit(
+        &self,
+        browser: &mut Browser,
+        page: &Page,
+        action: &str,
+        changed: &[(&str, &str)],
+    ) -> Result<Page> {
+        self.browse(browser, page.form(action)?.submit(action, changed)).await
+    }
+}

@@ -1,0 +1,228 @@
+//! An errand that follows a browser from page to page: from an app through sign-in and consent back to the app, and
+//! through signing out. It also tries to make these pages redirect to another site.
+
+use symbolon_core::oauth::Authorization;
+
+use super::browser::{SESSION, TRUSTED};
+use super::oauth::CONSENT;
+use super::roles::OWN_PASSWORD;
+use super::sign_in::{SECOND_STEP, SIGN_IN};
+use super::*;
+use crate::scripts::authorization::{parameters, returned};
+use crate::scripts::codes::VERIFIER;
+use crate::scripts::keys::claims_of;
+use crate::scripts::request::Request;
+use crate::worlds::ADMINS;
+
+const BACK: &str = "https://own.example/back";
+const BYE: &str = "https://own.example/bye";
+const SECRET: &str = "a-secret-that-an-administrator-gave";
+/// Queries of the sign-in page that try to lead to another site afterwards.
+const HOSTILE: [&str; 6] = [
+    "to=//evil.example/ui/",
+    "to=https://evil.example/ui/",
+    "to=/\\evil.example/ui/",
+    "to=/\t/evil.example",
+    "to=/ui/\"><evil>",
+    "to=.evil.example/ui/",
+];
+
+/// One user and one app, which the errand has created for itself and which have the same name.
+struct Journey<'a> {
+    node: &'a HttpNode,
+    name: String,
+    browser: Browser,
+    request: Request,
+}
+
+fn parameter(page: &Page, name: &str) -> Option<String> {
+    returned(&Authorization::Back(page.next().filter(|address| address.starts_with(BACK))?), name)
+}
+
+impl HttpNode {
+    pub(super) fn hostile_destination(&self) -> &'static str {
+        self.one_of(&HOSTILE)
+    }
+
+    pub(super) async fn add_own_app(&self, id: &str, needs_consent: bool) -> Result<()> {
+        let profile = json!({
+            "client_id": id,
+            "client_secret": SECRET,
+            "client_name": MARKUP,
+            "redirect_uris": [BACK],
+            "post_logout_redirect_uris": [BYE],
+            "consent_required": needs_consent,
+        });
+        self.admin_api(Method::POST, "clients", &profile).await?.json().map(drop)
+    }
+}
+
+impl Journey<'_> {
+    async fn open(&mut self, path: &str) -> Result<Page> {
+        self.node.browse(&mut self.browser, get(path)).await
+    }
+
+    async fn authorize(&mut self, request: &Request) -> Result<Page> {
+        self.open(&format!("/authorize?{}", request.query())).await
+    }
+
+    /// Enters the password on the sign-in page to which `page` leads.
+    async fn enter_password(&mut self, page: &Page) -> Result<Page> {
+        let address = page.next().unwrap_or_default();
+        let query = address.strip_prefix(SIGN_IN).and_then(|rest| rest.strip_prefix('?'));
+        let query = query.with_context(|| format!("{}, expected the sign-in page", page.summary()))?;
+        self.node.enter_password(&mut self.browser, query, (&self.name, OWN_PASSWORD)).await
+    }
+
+    async fn answer_consent(&mut self, page: &Page, answer: &str) -> Result<Page> {
+        let page = self.node.follow(&mut self.browser, page).await?;
+        let page = self.node.submit(&mut self.browser, &page, CONSENT, &[("answer", answer)]).await?;
+        self.node.follow(&mut self.browser, &page).await
+    }
+
+    /// Signs in, denies the app, then allows it. Returns the app's ID token.
+    async fn sign_in_for_app(&mut self) -> Result<String> {
+        let (node, request) = (self.node, self.request.clone());
+        let page = self.authorize(&request).await?;
+        let page = self.enter_password(&page).await?;
+        node.new_session(&self.browser)?;
+        let page = node.follow(&mut self.browser, &page).await?;
+        let denied = self.answer_consent(&page, "deny").await?;
+        ensure!(parameter(&denied, "error").as_deref() == Some("access_denied"), "denying consent has no effect");
+        let page = self.authorize(&request).await?;
+        let unanswered = self.answer_consent(&page, "").await?;
+        ensure!(unanswered.leads_to(CONSENT), "a consent form was accepted without an allow or deny decision");
+        let allowed = self.answer_consent(&unanswered, "allow").await?;
+        let code =
+            parameter(&allowed, "code").with_context(|| format!("{}, but no code was issued", allowed.summary()))?;
+        ensure!(
+            parameter(&allowed, "state").as_ref() == request.form.get("state"),
+            "the authorization response does not return the request's state"
+        );
+        let redemption = self.as_app(Request::default()).with("grant_type", "authorization_code").with("code", code);
+        let tokens = node.tokens(&redemption.with("redirect_uri", BACK).with("code_verifier", VERIFIER)).await?;
+        tokens.id_token.context("the response contains no ID token")
+    }
+
+    fn as_app(&self, request: Request) -> Request {
+        Request { authorization: Some(crate::worlds::client::api::basic(&self.name, SECRET)), ..request }
+    }
+
+    /// Tries the other forms of an authorization request in a browser that is signed in.
+    async fn vary_request(&mut self) -> Result<()> {
+        let request = self.request.clone();
+        let posted = self.authorize(&request.with("response_mode", "form_post")).await?;
+        ensure!(!posted.form(BACK)?.get("code").is_empty(), "the form posted to the app contains no code");
+        let pushed = self.node.post_as_app("/par", &self.as_app(request.clone())).await?.expect(201)?.json()?;
+        let by_reference =
+            Request::default().with("client_id", &self.name).with("request_uri", text_in(&pushed, "request_uri")?);
+        ensure!(
+            parameter(&self.authorize(&by_reference).await?, "code").is_some(),
+            "no code was issued for a pushed request"
+        );
+        for path in ["/authorize", SIGN_IN, CONSENT] {
+            let address = format!("https://evil.example/{MARKUP}");
+            self.open(&format!("{path}?{}", request.with("redirect_uri", address).query())).await?.expect(400)?;
+        }
+        let page = self.authorize(&request.with("prompt", "login")).await?;
+        let page = self.enter_password(&page).await?;
+        let page = self.node.follow(&mut self.browser, &page).await?;
+        ensure!(
+            parameter(&page, "code").is_some(),
+            "{}, but no code was issued after the user signed in again",
+            page.summary()
+        );
+        Ok(())
+    }
+
+    /// The app signs the user out. Without its ID token, the user must confirm that.
+    async fn sign_out_at_app(&mut self, id_token: &str) -> Result<()> {
+        let (node, before) = (self.node, self.browser.clone());
+        let request = Request::default().with("client_id", &self.name).with("post_logout_redirect_uri", BYE);
+        let elsewhere =
+            request.with("id_token_hint", id_token).with("post_logout_redirect_uri", "https://evil.example");
+        let mut asked = self.open(&format!("/ui/sign-out?{}", elsewhere.query())).await?.expect(200)?;
+        if node.once_in(2) {
+            asked = self.open(&format!("/ui/sign-out?{}", request.query())).await?.expect(200)?;
+        }
+        ensure!(before.session(&node.probe()).is_some(), "following a link signed the user out without confirmation");
+        if node.once_in(2) {
+            let page = node.submit(&mut self.browser, &asked, "/ui/sign-out", &[]).await?;
+            ensure!(!page.text.contains("href=\"https://evil"), "the signed-out page links to another site");
+        } else {
+            let page =
+                self.open(&format!("/ui/sign-out?{}", request.with("id_token_hint", id_token).query())).await?;
+            ensure!(page.leads_to(BYE), "{}, expected a redirect to the app", page.summary());
+        }
+        ensure!(before.session(&node.probe()).is_none(), "the session is still valid after sign-out");
+        ensure!(self.browser.cookie(SESSION).is_none(), "the session cookie was not cleared on sign-out");
+        Ok(())
+    }
+
+    /// After signing in, a browser continues to the page that it wanted, and never to another site.
+    async fn choose_destination(&mut self) -> Result<()> {
+        let page = self.open("/ui/my-apps?q=a&page=2").await?;
+        let page = self.enter_password(&page).await?;
+        ensure!(
+            page.leads_to("/ui/my-apps?q=a&page=2"),
+            "{}, expected the originally requested page",
+            page.summary()
+        );
+        for request in HOSTILE {
+            let fields = [("request", request), ("username", &self.name), ("password", OWN_PASSWORD)];
+            let page = self.node.browse(&mut Browser::default(), post_form(SIGN_IN, &fields)).await?;
+            ensure!(page.leads_to("/"), "{}, expected a page on this node", page.summary());
+        }
+        let fields = [("username", MARKUP), ("password", "a guess")];
+        self.node.browse(&mut Browser::default(), post_form(SIGN_IN, &fields)).await?.expect(400).map(drop)
+    }
+
+    /// "Don't ask again" skips the second factor for apps only. Such a session cannot make powerful changes.
+    async fn trust_browser(&mut self) -> Result<()> {
+        let (node, request) = (self.node, self.request.clone());
+        let codes = node.add_own_authenticator(&self.name).await?;
+        // The choice to stay signed in must not carry over from an abandoned sign-in.
+        self.browser.stays = true;
+        node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
+        self.browser.stays = false;
+        node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
+        node.browse(&mut self.browser, post_form(SECOND_STEP, &[("code", &codes[0]), ("trust", "on")])).await?;
+        node.new_session(&self.browser)?;
+        self.browser = self.browser.clone().without(SESSION);
+        let page = node.enter_password(&mut self.browser, "", (&self.name, OWN_PASSWORD)).await?;
+        ensure!(page.leads_to(SECOND_STEP), "a trusted browser skipped the second factor for the account page");
+        let mut script = Browser::script().with_cookie(TRUSTED, self.browser.cookie(TRUSTED).unwrap_or_default());
+        node.enter_password(&mut script, "", (&self.name, OWN_PASSWORD)).await?.expect(401)?;
+        let body = json!({ "username": self.name, "password": OWN_PASSWORD });
+        node.browse(&mut script, with_json(Method::POST, "/api/login", &body)).await?.expect(401)?;
+        let page = self.authorize(&request).await?;
+        self.enter_password(&page).await?.expect(200).context("signing in to an app from a trusted browser")?;
+        node.admin_api(Method::PUT, &format!("users/{}/groups/{ADMINS}", self.name), &Value::Null).await?.json()?;
+        let secret = format!("/apps/{}/secret", self.name);
+        let page = node.browse(&mut self.browser, post_form(&format!("/ui{secret}"), &[])).await?;
+        ensure!(page.leads_to(SIGN_IN), "{}, without asking for the second factor", page.summary());
+        let rotation = post_form(&format!("/api/admin{}", secret.replace("apps", "clients")), &[]);
+        node.browse(&mut self.browser, rotation).await?.expect(403).map(drop)
+    }
+}
+
+impl Caller {
+    pub async fn follow_pages(&mut self) -> Result<()> {
+        let node = self.http()?;
+        let name = node.unique_name("own");
+        node.add_own_user(&name, &[]).await?;
+        node.add_own_app(&name, true).await?;
+        let request = parameters(&name, BACK, "openid profile").with("state", MARKUP).with("login_hint", MARKUP);
+        let mut journey = Journey { node, name, browser: Browser::default(), request };
+        journey.browser.stays = node.once_in(2);
+        match node.below(4) {
+            0 => journey.choose_destination().await,
+            1 => journey.trust_browser().await,
+            variant => {
+                let id_token = journey.sign_in_for_app().await?;
+                ensure!(claims_of(&id_token)["aud"] == journey.name, "the ID token is for another app");
+                if variant == 2 { journey.vary_request().await } else { journey.sign_out_at_app(&id_token).await }
+            }
+        }
+    }
+}

@@ -1,0 +1,238 @@
+//! Forward auth, as a proxy and a browser use it. The cookie for one permanent app enters the ledger, where every later
+//! sign-out, disabling and policy applies to it. A second app, which the errand deletes again, has its access changed.
+
+use symbolon_core::admin::{CreateGiven, Given, new_client};
+use symbolon_core::apps::forward_auth::{Callback, CallbackResult, Check, Headers, Verdict};
+use symbolon_core::ask::Refusal;
+
+use super::browser::SESSION;
+use super::*;
+use crate::scripts::keys::altered;
+use crate::scripts::ledger::MARGIN_S;
+use crate::scripts::sessions::SignedIn;
+
+const PORTAL: &str = "portal";
+const WILDCARD: &str = "https://*.portal.example";
+const CODE_S: u64 = 50;
+
+/// A browser's cookies for one host, behind a proxy that names this app.
+#[derive(Clone)]
+struct Site {
+    app: String,
+    host: String,
+    cookie: String,
+}
+
+impl Site {
+    fn new(app: &str, label: &str) -> Site {
+        Site { app: app.to_owned(), host: format!("{label}.portal.example"), cookie: String::new() }
+    }
+
+    /// The same browser after it has stored the first cookie of a response.
+    fn after(&self, page: &Page) -> Result<Site> {
+        let (pair, attributes) = page.header("set-cookie").split_once("; ").with_context(|| page.summary())?;
+        let has = |wanted: &str| attributes.split("; ").any(|attribute| attribute == wanted);
+        let is_safe = ["Secure", "HttpOnly", "SameSite=Lax", "Path=/"].into_iter().all(has);
+        ensure!(is_safe && pair.starts_with("__Host-"), "a protected site's cookie is not host-only and secure");
+        Ok(Site { cookie: pair.to_owned(), ..self.clone() })
+    }
+
+    fn headers(&self, method: &str, more: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
+        let own = [
+            ("x-forwarded-proto", "https"),
+            ("x-forwarded-host", self.host.as_str()),
+            ("x-forwarded-method", method),
+            ("x-forwarded-uri", "/page?a=1"),
+            ("cookie", self.cookie.as_str()),
+        ];
+        own.iter().chain(more).map(|(name, value)| (*name, (*value).to_owned())).collect()
+    }
+
+    fn plain_headers(&self) -> Headers {
+        self.headers("GET", &[]).into_iter().collect()
+    }
+
+    fn check(&self, method: &str, more: &[(&'static str, &str)]) -> HttpRequest {
+        HttpRequest { headers: self.headers(method, more), ..get(&format!("/forward-auth/{}/check", self.app)) }
+    }
+
+    /// The user whom a probe admits.
+    fn admitted(&self, probe: &Probe) -> Option<String> {
+        match probe.ask(Check { app: self.app.clone(), headers: self.plain_headers() }) {
+            Verdict::Session(user) => Some(user.user),
+            _ => None,
+        }
+    }
+
+    fn redeems(&self, probe: &Probe, query: &str) -> bool {
+        let answer = probe.ask(Callback { query: query.to_owned().into(), headers: self.plain_headers() });
+        matches!(answer, Ok(CallbackResult::Continue { listing: Some(_), .. }))
+    }
+}
+
+impl HttpNode {
+    pub(super) fn next_node(&self, steps: usize) -> HttpNode {
+        HttpNode { index: (self.index + steps) % self.gateway.nodes(), ..self.clone() }
+    }
+
+    /// Sends a proxy's request. The rules for the issuer's own cookies do not apply to the response.
+    async fn proxy(&self, request: HttpRequest) -> Result<Page> {
+        for _ in 0..RETRIES {
+            let page = Page::new(&request, self.gateway.send(self.index, request.clone()).await?);
+            if page.status != 503 {
+                ensure!(page.header("cache-control") == "no-store", "{}, and is cacheable", page.summary());
+                return Ok(page);
+            }
+            self.gateway.sleep(RETRY_MS).await;
+        }
+        Err(Unavailable(request.path).into())
+    }
+
+    /// Every node must give this status to a script with the site's cookie: this one at once, the others once they agree.
+    async fn expect_everywhere(&self, site: &Site, status: u16, when: &'static str) -> Result<()> {
+        for step in 0..self.gateway.nodes() {
+            if step == 1 {
+                self.await_agreement().await;
+            }
+            self.next_node(step).proxy(site.check("GET", &[])).await?.expect(status).context(when)?;
+        }
+        Ok(())
+    }
+
+    /// Signs in to a site, with the next node for each step.
+    async fn open_site(&self, site: &Site, browser: &SignedIn) -> Result<Site> {
+        self.await_agreement().await;
+        let navigate = || self.proxy(site.check("GET", &[("sec-fetch-mode", "navigate")]));
+        let (started, other) = (navigate().await?.expect(303)?, navigate().await?.expect(303)?);
+        let (tab, other_tab) = (site.after(&started)?, site.after(&other)?);
+        let path = started.header("location").strip_prefix(ISSUER).context("a check does not lead to the issuer")?;
+        let cookie = Some(format!("{SESSION}={}", browser.cookie.as_str()));
+        let authorized = self.next_node(1).send(HttpRequest { cookie, ..get(path) }).await?.expect(303)?;
+        let callback = format!("https://{}/.symbolon/callback?", site.host);
+        let query = authorized.header("location").strip_prefix(&callback).context("a code leaves its site")?;
+
+        let probe = self.probe();
+        let swapped = query.replace(&started_state(&started)?, &started_state(&other)?);
+        let is_stolen = site.redeems(&probe, query) || other_tab.redeems(&probe, query);
+        ensure!(!is_stolen && !other_tab.redeems(&probe, &swapped), "a site's code works in another browser");
+        ensure!(!tab.redeems(&probe.later(CODE_S + MARGIN_S), query), "a site's code is accepted after it expired");
+
+        let request =
+            HttpRequest { headers: tab.headers("GET", &[]), ..get(&format!("/.symbolon/callback?{query}")) };
+        let done = self.next_node(2).proxy(request).await?.expect(303)?;
+        let is_back = done.header("location") == format!("https://{}/page?a=1", site.host);
+        ensure!(is_back, "{}, and not to the requested page", done.summary());
+        site.after(&done)
+    }
+
+    /// Presents a valid cookie in the ways that must fail.
+    async fn misuse_site(&self, site: &Site) -> Result<()> {
+        let sibling = Site { host: "other.portal.example".into(), ..site.clone() };
+        let (name, value) = site.cookie.split_once('=').context("a cookie has no name")?;
+        let forged = Site { cookie: format!("{name}={}", altered(value)), ..site.clone() };
+        let spelling = self.one_of(&["remote-user", "remote_groups", "remote.email", "remote_name"]);
+        let from_sibling = ("origin", "https://other.portal.example");
+        let attempts = [
+            (sibling.check("GET", &[]), 401, "a site's cookie opens another host"),
+            (forged.check("GET", &[]), 401, "a forged site cookie is accepted"),
+            (site.check("GET", &[(spelling, "alice")]), 403, "a forged identity header is admitted"),
+            (site.check("POST", &[from_sibling]), 403, "a cross-origin write is admitted"),
+            (site.check("GET", &[from_sibling, ("sec-websocket-key", "AA")]), 403, "a foreign WebSocket is admitted"),
+        ];
+        for (request, status, problem) in attempts {
+            self.proxy(request).await?.expect(status).context(problem)?;
+        }
+        Ok(())
+    }
+
+    /// Creates an app under the wildcard, and changes a user's access to it.
+    async fn change_site_access(&self, browser: &SignedIn) -> Result<()> {
+        let id = self.unique_name("vault");
+        let (site, path) = (Site::new(&id, &id), format!("clients/{id}"));
+        self.admin_api(Method::POST, "clients", &profile(&id, &format!("https://{}", site.host))).await?.json()?;
+        self.expect_everywhere(&Site::new(PORTAL, &id), 403, "a wildcard covers another app's host").await?;
+        let site = self.open_site(&site, browser).await?;
+        self.expect_everywhere(&site, 200, "after a sign-in").await?;
+        let denial = format!("{path}/denied/{}", browser.who);
+        let changes = [
+            (Method::PATCH, &path, json!({ "for": [] }), 403, "after the access rule excluded the user"),
+            (Method::PATCH, &path, json!({ "for": null }), 200, "after the access rule was removed"),
+            (Method::PUT, &denial, Value::Null, 403, "after a denial"),
+            (Method::DELETE, &denial, Value::Null, 401, "after a denial was lifted"),
+            (Method::DELETE, &path, Value::Null, 403, "after the app was deleted"),
+        ];
+        for (method, path, body, status, when) in changes {
+            self.admin_api(method, path, &body).await?.json()?;
+            self.expect_everywhere(&site, status, when).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The `state` in the redirect that starts a sign-in.
+fn started_state(page: &Page) -> Result<String> {
+    let state = page.header("location").split(['?', '&']).find_map(|pair| pair.strip_prefix("state="));
+    Ok(state.context("a sign-in for a site has no state")?.to_owned())
+}
+
+fn profile(id: &str, origin: &str) -> Value {
+    json!({ "client_id": id, "client_name": id, "protect": true, "origins": [origin] })
+}
+
+impl Caller {
+    /// Creates the permanent app unless it exists. Returns false while a member runs an older version.
+    async fn prepare_portal(&self) -> Result<bool> {
+        let refusal = |id: &str, origin: &str| -> Result<Option<Refusal>> {
+            let mut fields = profile(id, origin);
+            let given = Given::take(&mut fields)?;
+            Ok(self.probe().ask(CreateGiven(new_client(&fields)?, given)).err())
+        };
+        if refusal("unused", "https://unused.example")?.is_some() {
+            return Ok(false);
+        }
+        if refusal(PORTAL, WILDCARD)?.is_none() {
+            self.http()?.admin_api(Method::POST, "clients", &profile(PORTAL, WILDCARD)).await?.json()?;
+        }
+        Ok(true)
+    }
+
+    /// Signs in to the permanent app, and records the cookie in the ledger.
+    async fn hold_site(&mut self, browser: &SignedIn) -> Result<Site> {
+        let (who, site) = (self.who, self.http()?.open_site(&Site::new(PORTAL, "wiki"), browser).await?);
+        let held = site.clone();
+        let credential = Credential::new(format!("{who}'s cookie for a protected site"), move |probe, _| {
+            let user = held.admitted(probe);
+            ensure!(user.as_ref().is_none_or(|user| *user == who.to_string()), "the app receives another user");
+            Ok(user.is_some())
+        });
+        let credential = credential.of(who).ends_with([Tie::Credential(browser.number)]);
+        self.hold(credential.needs(Gate::MeetsPolicy(who, browser.factors)).until(browser.expires_s()))?;
+        Ok(site)
+    }
+
+    pub async fn open_protected_site(&mut self) -> Result<()> {
+        let node = self.http()?.clone();
+        if !self.prepare_portal().await? {
+            return Ok(());
+        }
+        let Some(browser) = self.browser().await? else { return Ok(()) };
+        let site = self.hold_site(&browser).await?;
+        node.expect_everywhere(&site, 200, "after a sign-in").await?;
+        node.misuse_site(&site).await?;
+        node.change_site_access(&browser).await?;
+
+        let sign_out = |relation| {
+            let headers = site.headers("GET", &[("sec-fetch-site", relation)]);
+            node.proxy(HttpRequest { headers, ..get("/.symbolon/logout") })
+        };
+        sign_out("same-site").await?.expect(303)?;
+        node.expect_everywhere(&site, 200, "after another site linked to the sign-out path").await?;
+        sign_out("same-origin").await?.expect(303)?;
+        self.ledger.end_session(&browser, "the user signed out on a protected site");
+        node.expect_everywhere(&site, 401, "after the user signed out").await?;
+        self.expect_logout_tokens(&browser).await?;
+        // Later errands end this cookie.
+        let Some(browser) = self.browser().await? else { return Ok(()) };
+        self.hold_site(&browser).await.map(drop)
+    }
+}

@@ -1,0 +1,72 @@
+//! The errand with imported password hashes: a sign-in upgrades the hash, but never brings back a former password.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use sha2::{Digest, Sha256};
+use symbolon_core::admin::DeleteUser;
+use symbolon_core::login::{LogIn, Passed};
+
+use super::*;
+use crate::scripts::accounts::{new_password, new_user};
+
+fn log_in(name: &str, password: &str) -> LogIn {
+    LogIn { username: name.to_owned(), password: password.to_owned().into() }
+}
+
+/// The hash that an LDAP server would export.
+pub(crate) fn salted_sha256(password: &str, salt: &str) -> String {
+    let digest = Sha256::digest(format!("{password}{salt}"));
+    format!("{{SSHA256}}{}", STANDARD.encode([digest.as_slice(), salt.as_bytes()].concat()))
+}
+
+impl Caller {
+    /// Three imported users first sign in during a partition. On the other side, the first gets a new password, the
+    /// second is deleted and created again, and the third signs in too.
+    pub async fn upgrade_imported_hash(&mut self) -> Result<()> {
+        if !self.replica.has_peer() {
+            return Ok(());
+        }
+        let names = ["changed", "replaced", "kept"].map(|prefix| format!("{prefix}{}", self.ledger.errands));
+        let [changed, replaced, kept] = &names;
+        let (old, new) = (self.probe().unique(), self.probe().unique());
+        let users = names.each_ref().map(|name| json!({ "name": name, "password_hash": salted_sha256(&old, name) }));
+        let body = json!({ "options": { "source": "ldif" }, "records": { "users": users } });
+        let page = self.http()?.admin_api(Method::POST, "import", &body).await?;
+        ensure!(page.is_success(), "a valid import is rejected: {}", page.summary());
+        self.replica.await_agreement().await;
+        ensure!(self.probe().log_in(kept, &new).is_none(), "an imported hash matches a wrong password");
+
+        self.replica.isolate();
+        // Either write may have the later timestamp.
+        let signs_in_first = self.once_in(2);
+        if signs_in_first {
+            self.ask(log_in(changed, &old)).await?;
+        }
+        self.replica.pose_at_peer(new_password(changed.clone(), &new));
+        self.replica.pose_at_peer(DeleteUser { name: replaced.clone() });
+        self.replica.pose_at_peer(new_user(replaced, &new, json!({})));
+        self.replica.pose_at_peer(log_in(kept, &old));
+        let passed = self.ask(log_in(kept, &old)).await?;
+        self.ask(log_in(replaced, &old)).await?;
+        if !signs_in_first {
+            self.ask(log_in(changed, &old)).await?;
+        }
+        self.replica.rejoin().await;
+
+        if let Passed::In(logged_in) = passed {
+            ensure!(self.probe().opens(&logged_in.cookie), "upgrading the hash of {kept} ended a session");
+        }
+        for (name, valid, invalid) in [(changed, &new, &old), (replaced, &new, &old), (kept, &old, &new)] {
+            let probe = self.probe();
+            ensure!(probe.log_in(name, invalid).is_none(), "a hash upgrade revived a former password of {name}");
+            ensure!(probe.log_in(name, valid).is_some(), "a hash upgrade disabled the current password of {name}");
+        }
+        // From now on, every errand checks the first user again, at any node.
+        let name = changed.clone();
+        let credential = Credential::new(format!("{name}'s new password"), move |probe, _| {
+            ensure!(probe.log_in(&name, &old).is_none(), "a hash upgrade revived a former password of {name}");
+            Ok(probe.log_in(&name, &new).is_some())
+        });
+        self.hold(credential).map(drop)
+    }
+}

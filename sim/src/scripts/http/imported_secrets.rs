@@ -1,0 +1,147 @@
+//! The errand with imported client secrets: the first use upgrades the hash, but never revives a revoked secret.
+
+use super::imported_hashes::salted_sha256;
+use super::*;
+use crate::scripts::request::Request;
+
+const IMPORTED: &str = "the-secret-at-the-former-server";
+const REIMPORTED: &str = "the-secret-at-another-server";
+
+/// What happens to an app on the other side of the partition, while it first uses its secret.
+#[derive(Clone, Copy)]
+enum Rival {
+    RotatesTwice,
+    Rotates,
+    Deletes,
+    /// The app is deleted, and imported from another source with [`REIMPORTED`].
+    Reimports,
+    /// The app uses its secret there too.
+    Upgrades,
+}
+
+/// An imported app.
+struct Service {
+    id: String,
+    rival: Rival,
+    /// Whether the upgrade has a later timestamp than the concurrent change.
+    upgrades_last: bool,
+}
+
+fn record(id: &str, secret: &str) -> Value {
+    let profile = json!({ "client_name": id, "grant_types": ["client_credentials"] });
+    json!({ "client_id": id, "profile": profile, "secret_hash": salted_sha256(secret, id), "everyone": true })
+}
+
+fn token_request(id: &str, secret: &str) -> Request {
+    Request::default().with("grant_type", "client_credentials").with("client_id", id).with("client_secret", secret)
+}
+
+fn secret_of(id: &str, secret: &str, kind: &str) -> Credential {
+    let request = token_request(id, secret);
+    Credential::new(format!("the {kind} secret of {id}"), move |probe, _| Ok(probe.grants(&request)))
+}
+
+impl HttpNode {
+    /// Whether the token endpoint accepts a secret. Unlike a probe, this checks and upgrades a foreign hash.
+    async fn accepts_secret(&self, id: &str, secret: &str) -> Result<bool> {
+        let page = self.send(post_encoded("/token", token_request(id, secret).query())).await?;
+        if page.status == 401 { Ok(false) } else { page.expect(200).map(|_| true) }
+    }
+
+    async fn use_imported_secret(&self, id: &str) -> Result<()> {
+        ensure!(self.accepts_secret(id, IMPORTED).await?, "the imported secret of {id} is rejected");
+        Ok(())
+    }
+
+    async fn rotate_secret_of(&self, id: &str) -> Result<String> {
+        let page = self.admin_api(Method::POST, &format!("clients/{id}/secret"), &Value::Null).await?;
+        text_in(&page.json()?, "client_secret")
+    }
+
+    /// Makes the concurrent change. Returns the app's new secret, if it gets one.
+    async fn act_as_rival(&self, Service { id, rival, .. }: &Service) -> Result<Option<String>> {
+        match rival {
+            Rival::RotatesTwice => {
+                self.rotate_secret_of(id).await?;
+                self.rotate_secret_of(id).await.map(Some)
+            }
+            Rival::Rotates => self.rotate_secret_of(id).await.map(Some),
+            Rival::Deletes => self.delete(&format!("clients/{id}")).await.map(|()| None),
+            Rival::Reimports => {
+                self.delete(&format!("clients/{id}")).await?;
+                self.import(json!({ "source": id }), json!({ "apps": [record(id, REIMPORTED)] })).await?.json()?;
+                Ok(Some(REIMPORTED.to_owned()))
+            }
+            Rival::Upgrades => self.use_imported_secret(id).await.map(|()| None),
+        }
+    }
+}
+
+impl Caller {
+    /// Imported apps first use their secrets during a partition, before and after each kind of [`Rival`] change.
+    pub async fn upgrade_imported_secret(&mut self) -> Result<()> {
+        if !self.replica.has_peer() {
+            return Ok(());
+        }
+        let node = self.http()?.clone();
+        let peer = node.next_node(1);
+        let rivals = [Rival::RotatesTwice, Rival::Rotates, Rival::Deletes, Rival::Reimports, Rival::Upgrades];
+        let cases = [true, false].into_iter().flat_map(|upgrades_last| rivals.map(|rival| (rival, upgrades_last)));
+        let service = |(number, (rival, upgrades_last))| Service {
+            id: node.unique_name(&format!("service{number}-")),
+            rival,
+            upgrades_last,
+        };
+        let services: Vec<Service> = cases.enumerate().map(service).collect();
+        let apps: Vec<Value> = services.iter().map(|service| record(&service.id, IMPORTED)).collect();
+        node.import(json!({ "source": node.unique_name("services") }), json!({ "apps": apps })).await?.json()?;
+        node.await_agreement().await;
+        ensure!(!node.accepts_secret(&services[0].id, REIMPORTED).await?, "an imported hash matches a wrong secret");
+
+        self.replica.isolate();
+        let mut new_secrets = Vec::new();
+        for service in &services {
+            if !service.upgrades_last {
+                node.use_imported_secret(&service.id).await?;
+            }
+            new_secrets.push((peer.act_as_rival(service).await?, peer.now_s()));
+            if service.upgrades_last {
+                node.use_imported_secret(&service.id).await?;
+            }
+        }
+        node.rejoin().await;
+
+        for (service, (new_secret, changed_s)) in services.iter().zip(new_secrets) {
+            self.expect_secrets([&node, &peer], service, new_secret, changed_s).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks an app's secrets after the partition, and records them in the ledger.
+    async fn expect_secrets(
+        &mut self,
+        nodes: [&HttpNode; 2],
+        Service { id, rival, .. }: &Service,
+        new_secret: Option<String>,
+        changed_s: u64,
+    ) -> Result<()> {
+        let imported = secret_of(id, IMPORTED, "imported");
+        let imported = match rival {
+            Rival::Upgrades => imported,
+            // The previous secret stays valid for an hour.
+            Rival::Rotates => imported.until(changed_s + HOUR_S),
+            Rival::RotatesTwice => imported.ended(self.ledger.errands, "it was rotated twice"),
+            Rival::Deletes | Rival::Reimports => imported.ended(self.ledger.errands, "the app was deleted"),
+        };
+        let number = self.hold(imported)?;
+        for node in nodes {
+            match self.is_good(number) {
+                true => node.use_imported_secret(id).await?,
+                false => ensure!(!node.accepts_secret(id, IMPORTED).await?, "the revoked secret of {id} is accepted"),
+            }
+        }
+        let Some(secret) = new_secret else { return Ok(()) };
+        ensure!(nodes[0].accepts_secret(id, &secret).await?, "a hash upgrade disabled the new secret of {id}");
+        self.hold(secret_of(id, &secret, "new")).map(drop)
+    }
+}

@@ -1,0 +1,264 @@
+//! Errands over HTTP, in turmoil mode. Each real request of an errand becomes what a user, an app or an administrator
+//! would send: a form on a page, a call of an OAuth endpoint, or a call of the admin API. Where the node offers several
+//! ways, one is chosen at random. Every response is checked for its cookies, headers and redirects.
+//!
+//! This module also has the errands that exist only over HTTP, such as trying every route in one role.
+
+mod account;
+mod admin;
+mod api_tokens;
+mod app_passwords;
+mod browser;
+mod configuration;
+mod console;
+mod dispatch;
+mod enrolment;
+mod flows;
+mod forward_auth;
+mod guessing;
+pub(crate) mod imported_hashes;
+mod imported_identities;
+mod imported_secrets;
+mod imports;
+mod invitations;
+mod kerberos;
+mod keycloak;
+pub(crate) mod ldap;
+mod mail;
+mod names;
+mod oauth;
+pub(crate) mod page;
+pub(crate) mod responses;
+mod roles;
+mod routes;
+pub(crate) mod saml;
+mod settings;
+pub(crate) mod sign_in;
+mod tabs;
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use hyper::Method;
+use symbolon_core::ask::{Question, typed};
+use symbolon_core::crypto::Crypto;
+
+use self::browser::Browser;
+use self::page::Page;
+pub use self::routes::check_route_table;
+use super::*;
+use crate::plan::KeyedRng;
+use crate::worlds::client::http::HttpRequest;
+use crate::worlds::core_mode::crypto::{Source, crypto};
+use crate::worlds::turmoil_mode::{Gateway, PeerLinks};
+
+/// The pause before a request is repeated after a 503, and the most repetitions. A node returns 503 for names that it
+/// does not know until it has reached its peers again.
+const RETRY_MS: u64 = 200;
+const RETRIES: usize = 25;
+/// Text that errands put into names and parameters. It must never reach a page unescaped.
+const MARKUP: &str = "\"><evil>";
+
+/// The browsers of a run, which keep their cookies from one errand to the next.
+#[derive(Default)]
+pub struct Browsers {
+    /// The browser of each session, by session ID.
+    signed_in: BTreeMap<[u8; 16], Browser>,
+    /// The browsers that are between two factors, by ticket.
+    half_way: BTreeMap<String, Browser>,
+    /// The browser of the latest sign-in or account change.
+    latest: Browser,
+    /// The administrator's sessions for the console and for the admin API.
+    console: Browser,
+    script: Browser,
+    /// Browsers of an administrator and a help desk member that stay signed in, and so become stale.
+    long_lived: [Browser; 2],
+    /// The number of errands so far.
+    errands: u64,
+}
+
+type QueuedRequest = Pin<Box<dyn Future<Output = ()>>>;
+
+/// The HTTP interface of one node, during one errand.
+#[derive(Clone)]
+pub struct HttpNode {
+    pub(super) gateway: Gateway,
+    pub(super) index: usize,
+    browsers: Rc<RefCell<Browsers>>,
+    errand: Rc<ErrandState>,
+}
+
+struct ErrandState {
+    chance: Cell<KeyedRng>,
+    crypto: Crypto,
+    /// Requests to a peer, which are sent before the next request to this node.
+    at_peer: RefCell<Vec<QueuedRequest>>,
+    /// Requests that are sent at the same time as the next one.
+    beside: RefCell<Vec<QueuedRequest>>,
+    /// The first response that broke a rule. It fails the errand even if the errand expected a refusal.
+    violation: RefCell<Option<String>>,
+}
+
+impl HttpNode {
+    pub(super) fn new(gateway: Gateway, index: usize, browsers: Rc<RefCell<Browsers>>, variant: u64) -> HttpNode {
+        browsers.borrow_mut().errands += 1;
+        // The errand's own probes count their seeds up from 1, and unique values must differ from theirs.
+        let seed = u64::MAX - browsers.borrow().errands;
+        let errand = ErrandState {
+            chance: Cell::new(KeyedRng::of(variant, 1)),
+            crypto: crypto(Arc::new(Source::new(seed))),
+            at_peer: RefCell::default(),
+            beside: RefCell::default(),
+            violation: RefCell::default(),
+        };
+        HttpNode { gateway, index, browsers, errand: Rc::new(errand) }
+    }
+
+    /// Sends the HTTP requests that correspond to a question. A question without any goes to the node's driver.
+    pub(super) async fn pose<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
+        match self.send_question(&question).await? {
+            Some(answer) => Ok(typed::<Q>(answer)),
+            None => self.gateway.ask_driver(self.index, question).await,
+        }
+    }
+
+    pub(super) fn pose_beside(&self, question: impl Question) {
+        let node = self.clone();
+        self.errand.beside.borrow_mut().push(Box::pin(async move { drop(node.pose(question).await) }));
+    }
+
+    pub(super) fn pose_at_peer(&self, question: impl Question) {
+        if self.gateway.links() == PeerLinks::Open {
+            self.gateway.set_links(PeerLinks::Delayed);
+        }
+        let peer = HttpNode { index: (self.index + 1) % self.gateway.nodes(), ..self.clone() };
+        self.errand.at_peer.borrow_mut().push(Box::pin(async move { drop(peer.pose(question).await) }));
+    }
+
+    async fn send_to_peer(&self) {
+        for request in self.errand.at_peer.take() {
+            request.await;
+        }
+    }
+
+    pub(super) async fn await_agreement(&self) {
+        self.send_to_peer().await;
+        if self.gateway.links() == PeerLinks::Delayed {
+            self.gateway.set_links(PeerLinks::Open);
+        }
+        self.gateway.await_agreement().await;
+    }
+
+    pub(super) async fn rejoin(&self) {
+        self.send_to_peer().await;
+        self.gateway.set_links(PeerLinks::Open);
+        self.gateway.await_agreement().await;
+    }
+
+    /// Ends the errand with the first rule that a response broke, if there is one.
+    pub(super) fn verdict(&self) -> Result<()> {
+        self.errand.at_peer.take();
+        self.errand.beside.take();
+        self.errand.violation.take().map_or(Ok(()), |violation| bail!(violation))
+    }
+
+    /// Remembers a failure, so that the errand cannot mistake it for an expected refusal.
+    fn record<T>(&self, outcome: Result<T>) -> Result<T> {
+        if let Err(error) = &outcome
+            && !error.is::<Unavailable>()
+        {
+            self.errand.violation.borrow_mut().get_or_insert_with(|| format!("{error:#}"));
+        }
+        outcome
+    }
+
+    /// Sends a request without adding cookies, and checks the response.
+    async fn send(&self, request: HttpRequest) -> Result<Page> {
+        self.send_to_peer().await;
+        let retries = if self.gateway.links() == PeerLinks::Cut { 0 } else { RETRIES };
+        for _ in 0..=retries {
+            let page = self.record(self.exchange(&request).await)?;
+            if page.status != 503 {
+                return Ok(page);
+            }
+            self.gateway.sleep(RETRY_MS).await;
+        }
+        Err(Unavailable(format!("{} {}", request.method, request.path)).into())
+    }
+
+    async fn exchange(&self, request: &HttpRequest) -> Result<Page> {
+        let page = Page::new(request, self.gateway.send(self.index, request.clone()).await?);
+        responses::check(request, &page, Some(&self.probe())).with_context(|| page.summary())?;
+        Ok(page)
+    }
+
+    fn probe(&self) -> Probe {
+        let view = self.gateway.view(self.index).expect("an errand continues only while its nodes run");
+        Probe::new(view, self.gateway.now(self.index), self.errand.crypto.clone())
+    }
+
+    fn now_s(&self) -> u64 {
+        self.gateway.now(self.index).wall.seconds()
+    }
+
+    /// A name that no other errand of the run uses.
+    fn unique_name(&self, prefix: &str) -> String {
+        format!("{prefix}{}", self.browsers.borrow().errands)
+    }
+
+    fn below(&self, end: usize) -> usize {
+        self.errand.chance.set(self.errand.chance.get().at(1));
+        self.errand.chance.get().below(end as u64) as usize
+    }
+
+    fn once_in(&self, times: usize) -> bool {
+        self.below(times) == 0
+    }
+
+    fn one_of<T: Copy>(&self, all: &[T]) -> T {
+        all[self.below(all.len())]
+    }
+}
+
+/// The error for a request that the node keeps answering with 503.
+#[derive(Debug, thiserror::Error)]
+#[error("{0} returns 503")]
+struct Unavailable(String);
+
+impl Caller {
+    /// The HTTP interface, for errands that exist only in turmoil mode.
+    fn http(&self) -> Result<&HttpNode> {
+        self.replica.http().context("this operation requires HTTP: run the plan with `--world turmoil`")
+    }
+}
+
+pub(crate) fn get(path: &str) -> HttpRequest {
+    HttpRequest { path: path.into(), ..HttpRequest::default() }
+}
+
+pub(crate) fn post_form(path: &str, fields: &[(&str, &str)]) -> HttpRequest {
+    post_encoded(path, serde_urlencoded::to_string(fields).expect("pairs of strings make a form"))
+}
+
+pub(crate) fn post_encoded(path: &str, form: String) -> HttpRequest {
+    let body = Some(("application/x-www-form-urlencoded", form.into_bytes()));
+    HttpRequest { method: Method::POST, body, ..get(path) }
+}
+
+/// A request with a JSON body, or without a body if it is null.
+pub(crate) fn with_json(method: Method, path: &str, body: &Value) -> HttpRequest {
+    let body = (!body.is_null()).then(|| ("application/json", body.to_string().into_bytes()));
+    HttpRequest { method, body, ..get(path) }
+}
+
+pub(crate) fn text_in(object: &Value, field: &str) -> Result<String> {
+    Ok(object[field].as_str().with_context(|| format!("the response has no {field}"))?.to_owned())
+}
+
+/// A session ID as it appears in URLs and forms.
+fn hex(sid: [u8; 16]) -> String {
+    format!("{:032x}", u128::from_be_bytes(sid))
+}

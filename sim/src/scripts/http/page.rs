@@ -1,0 +1,155 @@
+//! A response as a browser reads it: its status, the address to which it leads, and the forms in its HTML.
+
+use hyper::HeaderMap;
+
+use super::*;
+use crate::worlds::client::browser::between;
+use crate::worlds::client::http::Reply;
+
+/// The most characters of a URL or a body that a failure message repeats.
+const EXCERPT_CHARS: usize = 100;
+
+pub(crate) struct Page {
+    /// The method and the URL of the request.
+    request: String,
+    pub status: u16,
+    pub headers: HeaderMap,
+    pub text: String,
+}
+
+/// The fields that a browser submits for a form.
+pub(crate) struct Fields(Vec<(String, String)>);
+
+impl Page {
+    pub(crate) fn new(request: &HttpRequest, reply: Reply) -> Page {
+        let request = format!("{} {}", request.method, excerpt(&request.path));
+        Page { request, status: reply.status.as_u16(), text: reply.text(), headers: reply.headers }
+    }
+
+    /// The request and its outcome, for failure messages.
+    pub fn summary(&self) -> String {
+        let detail = match self.next() {
+            Some(address) => format!(" and redirects to {}", excerpt(&address)),
+            None if self.status >= 400 && !self.is_html() => format!(" {}", excerpt(&self.text)),
+            None => String::new(),
+        };
+        format!("{} returns {}{detail}", self.request, self.status)
+    }
+
+    /// The status and the error message, without any secret from the URL.
+    pub fn outline(&self) -> String {
+        let body: Value = serde_json::from_str(&self.text).unwrap_or_default();
+        let message =
+            body["error_description"].as_str().or(body["message"].as_str()).or(between(&self.text, "<title>", "<"));
+        format!("HTTP {} {}", self.status, excerpt(message.unwrap_or_default())).trim_end().to_owned()
+    }
+
+    /// The value to which the response sets a cookie, unless it deletes the cookie.
+    pub fn cookie(&self, name: &str) -> Option<String> {
+        let mut pairs = self
+            .headers
+            .get_all("set-cookie")
+            .iter()
+            .filter_map(|header| header.to_str().ok()?.split(';').next()?.split_once('='));
+        pairs.find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value.to_owned())
+    }
+
+    /// The targets of the links in the page's main content.
+    pub fn links(&self) -> impl Iterator<Item = String> {
+        let targets = between(&self.text, "<main", "</main>").unwrap_or_default().split(" href=\"").skip(1);
+        targets.filter_map(|rest| Some(unescape(rest.split('"').next()?).split('#').next()?.to_owned()))
+    }
+
+    /// The value of a header; empty if it is absent.
+    pub fn header(&self, name: &str) -> &str {
+        self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
+
+    pub fn is_html(&self) -> bool {
+        self.header("content-type").starts_with("text/html")
+    }
+
+    pub fn is_success(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+
+    /// Fails unless the response has this status.
+    pub fn expect(self, status: u16) -> Result<Page> {
+        ensure!(self.status == status, "{}, expected {status}", self.summary());
+        Ok(self)
+    }
+
+    /// The JSON body of a successful response; null if there is no body.
+    pub fn json(&self) -> Result<Value> {
+        ensure!(self.is_success(), "a valid request is rejected: {}", self.summary());
+        serde_json::from_str(if self.text.is_empty() { "null" } else { &self.text }).with_context(|| self.summary())
+    }
+
+    /// The address that the browser opens next, by a redirect or by a page that continues automatically.
+    pub fn next(&self) -> Option<String> {
+        match self.header("location") {
+            "" => between(&self.text, "http-equiv=\"refresh\" content=\"0;url=", "\"").map(unescape),
+            _ if self.status == 201 => None,
+            address => Some(address.to_owned()),
+        }
+    }
+
+    pub fn leads_to(&self, prefix: &str) -> bool {
+        self.next().is_some_and(|address| address.starts_with(prefix))
+    }
+
+    /// Whether the response redirects to a page that confirms a change.
+    pub fn confirms_change(&self) -> bool {
+        self.status == 303 && self.header("location").contains("?done=")
+    }
+
+    /// The text between two pieces of HTML.
+    pub fn between(&self, before: &str, after: &str) -> Result<String> {
+        let found = between(&self.text, before, after).map(unescape);
+        found.with_context(|| format!("{}, and the page lacks {before}", self.summary()))
+    }
+
+    /// The fields of the form with this action, as the page fills them in.
+    pub(crate) fn form(&self, action: &str) -> Result<Fields> {
+        let html = between(&self.text, &format!("method=\"post\" action=\"{action}\""), "</form>");
+        let html = html.with_context(|| format!("{}, and the page has no form for {action}", self.summary()))?;
+        Ok(Fields(html.split('<').filter_map(field).collect()))
+    }
+}
+
+impl Fields {
+    pub fn get(&self, name: &str) -> &str {
+        self.0.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
+    }
+
+    /// The request that submits the form after the user has changed these fields. An empty value clears a field.
+    pub fn submit(&self, action: &str, changed: &[(&str, &str)]) -> HttpRequest {
+        let kept = self.0.iter().filter(|(name, _)| changed.iter().all(|(other, _)| other != name));
+        let kept = kept.map(|(name, value)| (name.as_str(), value.as_str()));
+        let entered = changed.iter().copied().filter(|(_, value)| !value.is_empty());
+        post_form(action, &kept.chain(entered).collect::<Vec<_>>())
+    }
+}
+
+/// The name and value that an element contributes to its form. `html` starts after the element's `<`.
+fn field(html: &str) -> Option<(String, String)> {
+    let (tag, content) = html.split_once('>')?;
+    let attribute = |name: &str| between(tag, &format!(" {name}=\""), "\"").map(unescape);
+    let value = match (tag.split(' ').next()?, attribute("type").as_deref()) {
+        ("textarea", _) => unescape(content),
+        ("input", Some("checkbox" | "radio")) if !tag.contains(" checked") => return None,
+        ("input", Some("checkbox")) => attribute("value").unwrap_or_else(|| "on".into()),
+        ("input", _) => attribute("value").unwrap_or_default(),
+        _ => return None,
+    };
+    Some((attribute("name")?, value))
+}
+
+fn unescape(html: &str) -> String {
+    let entities = [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&"), ("&amp;", "&")];
+    entities.iter().fold(html.to_owned(), |text, (entity, character)| text.replace(entity, character))
+}
+
+fn excerpt(text: &str) -> String {
+    text.chars().take(EXCERPT_CHARS).collect()
+}

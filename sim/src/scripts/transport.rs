@@ -1,0 +1,173 @@
+//! The way in which an errand's real requests reach a node: as questions to a bare replica in core mode, and over HTTP
+//! in turmoil mode.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use symbolon_core::admin::Register;
+use symbolon_core::ask::Question;
+use symbolon_core::oauth::{Authorization, Authorize, AuthorizeDevice, IssueToken, Revoke, TokenReply};
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+
+use super::http::{Browsers, HttpNode};
+use super::request::Request;
+use super::sessions::SignedIn;
+use super::*;
+use crate::worlds::core_mode::Asker;
+use crate::worlds::turmoil_mode::{Gateway, PeerLinks};
+
+/// An errand's connection to its node.
+#[derive(Clone)]
+pub enum Transport {
+    Core(Asker),
+    Http(HttpNode),
+}
+
+impl Transport {
+    pub fn over_http(gateway: Gateway, node: usize, browsers: Rc<RefCell<Browsers>>, errand: &Errand) -> Transport {
+        Transport::Http(HttpNode::new(gateway, node, browsers, errand.variant))
+    }
+
+    pub(super) fn http(&self) -> Option<&HttpNode> {
+        match self {
+            Transport::Core(_) => None,
+            Transport::Http(node) => Some(node),
+        }
+    }
+
+    /// Sends the request that corresponds to a question, and waits for the answer.
+    pub(super) async fn pose<Q: Question>(&self, question: Q) -> Result<Q::Answer> {
+        match self {
+            Transport::Core(asker) => asker.pose(question).await,
+            Transport::Http(node) => node.pose(question).await,
+        }
+    }
+
+    /// Sends a request together with the next one, and ignores its answer.
+    pub(super) fn pose_beside(&self, question: impl Question) {
+        match self {
+            Transport::Core(asker) => asker.pose_beside(question),
+            Transport::Http(node) => node.pose_beside(question),
+        }
+    }
+
+    /// Sends a request to another node, concurrently with the next request to this node, and ignores its answer.
+    pub(super) fn pose_at_peer(&self, question: impl Question) {
+        match self {
+            Transport::Core(asker) => asker.pose_at_peer(question),
+            Transport::Http(node) => node.pose_at_peer(question),
+        }
+    }
+
+    pub(super) fn has_peer(&self) -> bool {
+        match self {
+            Transport::Core(asker) => asker.has_peer(),
+            Transport::Http(node) => node.gateway.nodes() > 1,
+        }
+    }
+
+    /// Cuts all links of this node.
+    pub(super) fn isolate(&self) {
+        match self {
+            Transport::Core(asker) => asker.isolate(),
+            Transport::Http(node) => node.gateway.set_links(PeerLinks::Cut),
+        }
+    }
+
+    /// Restores the links of this node, and waits until all nodes agree.
+    pub(super) async fn rejoin(&self) {
+        match self {
+            Transport::Core(asker) => asker.rejoin().await,
+            Transport::Http(node) => node.rejoin().await,
+        }
+    }
+
+    /// Waits until all nodes have the same state and are ready.
+    pub(super) async fn await_agreement(&self) {
+        match self {
+            Transport::Core(asker) => asker.await_agreement().await,
+            Transport::Http(node) => node.await_agreement().await,
+        }
+    }
+
+    pub(super) fn view(&self) -> Option<Arc<View>> {
+        match self {
+            Transport::Core(asker) => asker.view(),
+            Transport::Http(node) => node.gateway.view(node.index),
+        }
+    }
+
+    pub(super) fn now(&self) -> Now {
+        match self {
+            Transport::Core(asker) => asker.now(),
+            Transport::Http(node) => node.gateway.now(node.index),
+        }
+    }
+}
+
+/// Requests whose questions hide their contents, so that no HTTP request can be derived from them.
+impl Caller {
+    /// The HTTP interface for an app's request. Turmoil mode has no TLS, so a request with a client certificate goes
+    /// to the node's driver instead.
+    fn http_for(&self, request: &Request) -> Option<&HttpNode> {
+        self.replica.http().filter(|_| request.certificate.is_none())
+    }
+
+    pub async fn tokens(&self, request: &Request) -> Result<TokenReply> {
+        match self.http_for(request) {
+            Some(node) => node.tokens(request).await,
+            None => Ok(self.ask(IssueToken(request.sent(&self.probe()))).await?.sign()),
+        }
+    }
+
+    /// Sends a token request that may be refused, and returns the status of the response.
+    pub async fn token_status(&self, request: &Request) -> Result<u16> {
+        if let Some(node) = self.http_for(request) {
+            return Ok(node.post_as_app("/token", request).await?.status);
+        }
+        let answer = self.replica.pose(IssueToken(request.sent(&self.probe()))).await?;
+        Ok(answer.map_or_else(|refusal| refusal.status, |_| 200))
+    }
+
+    /// Sends a revocation request, twice at once if `is_doubled`. Returns whether the node accepts it.
+    pub async fn send_revocation(&self, request: &Request, is_doubled: bool) -> Result<bool> {
+        if let Some(node) = self.http_for(request) {
+            return node.revoke(request, is_doubled).await;
+        }
+        let probe = self.probe();
+        if is_doubled {
+            self.replica.pose_beside(Revoke::new(request.sent(&probe)));
+        }
+        Ok(self.replica.pose(Revoke::new(request.sent(&probe))).await?.is_ok())
+    }
+
+    /// Starts a device authorization, and returns the device code and the user code.
+    pub async fn begin_device(&self, request: &Request) -> Result<(String, String)> {
+        if let Some(node) = self.http_for(request) {
+            let begun = node.post_as_app("/device_authorization", request).await?.json()?;
+            return Ok((http::text_in(&begun, "device_code")?, http::text_in(&begun, "user_code")?));
+        }
+        let presentation = request.sent(&self.probe());
+        let begun = self.ask(AuthorizeDevice { presentation, address: devices::ADDRESS.into() }).await?;
+        Ok((begun.device_code, begun.user_code))
+    }
+
+    /// Opens the authorization endpoint in a browser with this session, or without any.
+    pub async fn open_authorization(&self, query: &str, browser: Option<&SignedIn>) -> Result<Authorization> {
+        let cookie = browser.map(|browser| browser.cookie.clone());
+        match self.replica.http() {
+            Some(node) => node.authorize(query, cookie).await,
+            None => self.replica.pose(Authorize::new(query, cookie)).await,
+        }
+    }
+
+    /// Registers an app with an initial access token, and returns its metadata.
+    pub async fn register_app(&self, document: &Value, permit: String) -> Result<Value> {
+        match self.replica.http() {
+            Some(node) => node.register(document, &permit).await,
+            None => self.ask(Register::new(document.clone(), Some(permit))).await,
+        }
+    }
+}

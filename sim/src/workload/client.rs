@@ -1,0 +1,286 @@
+//! An operation's connection to its node, its random choices, and the credentials that it can use.
+
+use std::cell::Cell;
+use std::fmt;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use hyper::Method;
+use symbolon_core::admin::{ApiTokenFault, InvitationFault};
+use symbolon_core::apps::forward_auth::CheckResult;
+use symbolon_core::apps::ldap::{BindFault, LdapResult};
+use symbolon_core::ask::{Question, Refusal};
+use symbolon_core::login::*;
+use symbolon_core::oauth::{BearerError, DeviceFault, OAuthError};
+use symbolon_core::state::View;
+use symbolon_core::testkit::ISSUER;
+use symbolon_core::time::Now;
+
+use super::credential::{Condition, Credential, CredentialType};
+use super::model::{Reason, Verdict};
+use super::{APPS, CALLERS, USERS, Workload};
+use crate::plan::KeyedRng;
+use crate::plan::verb::{Describe, Perform};
+use crate::scripts::caller::Probe;
+use crate::scripts::http::page::Page;
+use crate::scripts::http::responses;
+use crate::worlds::client::http::HttpRequest;
+use crate::worlds::core_mode::Asker;
+use crate::worlds::core_mode::crypto::{Source, crypto};
+use crate::worlds::turmoil_mode::Gateway;
+
+pub(super) type Outcome<T = ()> = Result<T, Stop>;
+pub(super) type Pending<'a> = Pin<Box<dyn Future<Output = Outcome> + 'a>>;
+
+/// The reason why a request or an operation did not succeed.
+#[derive(Clone, Debug)]
+pub(super) enum Stop {
+    Refused(String),
+    /// 503, or its equivalent.
+    Unavailable(String),
+    Unanswered,
+    /// The response decides nothing, for example because of a rate limit.
+    Inconclusive(String),
+    /// The operation lacks something that it needs.
+    Skipped(String),
+    /// The response is wrong in any state of the cluster. This fails the run.
+    Malformed(String),
+}
+
+#[derive(Clone)]
+pub(crate) enum Connection {
+    Core(Asker),
+    Http(Gateway),
+    Probe(Probe),
+}
+
+pub(super) struct Client {
+    pub workload: Workload,
+    pub node: usize,
+    pub title: String,
+    pub user: &'static str,
+    pub app: &'static str,
+    /// The sender of administrative requests.
+    pub caller: &'static str,
+    /// The latest request of this operation.
+    pub event: Cell<usize>,
+    connection: Connection,
+    rng: Cell<KeyedRng>,
+}
+
+/// An error of the core, which the node would turn into a refusal or a 503.
+pub(super) trait Fault {
+    fn stop(&self) -> Stop;
+}
+
+macro_rules! faults {
+    ($format:literal, $($fault:ty: $unavailable:pat $(if $guard:expr)?,)*) => {$(
+        impl Fault for $fault {
+            fn stop(&self) -> Stop {
+                let text = format!($format, self);
+                if matches!(self, $unavailable $(if $guard)?) { Stop::Unavailable(text) } else { Stop::Refused(text) }
+            }
+        }
+    )*};
+}
+
+faults! { "{}",
+    Refusal: Self::Unavailable,
+    LoginFault: Self::NotReady,
+    SessionFault: Self::NotYet,
+    AccountFault: Self::Login(LoginFault::NotReady),
+    LinkFault: Self::NotReady | Self::Account(AccountFault::Login(LoginFault::NotReady)),
+    EmailLinkFault: Self::NotReady,
+    InvitationFault: Self::NotReady,
+    ApiTokenFault: Self::NotReady,
+    UpstreamFault: Self::NotReady,
+    KerberosFault: Self::NotReady,
+    OAuthError: Self { status: 503, .. },
+}
+
+faults! { "{:?}",
+    BearerError: Self::NotYet,
+    CheckResult: Self::Unavailable,
+    DeviceFault: _ if false,
+    LdapResult: result if *result == LdapResult::UNAVAILABLE,
+    BindFault: fault if fault.result() == LdapResult::UNAVAILABLE,
+}
+
+impl Stop {
+    pub fn label(&self) -> &'static str {
+        match self {
+            Stop::Refused(_) | Stop::Inconclusive(_) | Stop::Malformed(_) => "refused",
+            Stop::Unavailable(_) => "unavailable",
+            Stop::Unanswered => "unanswered",
+            Stop::Skipped(_) => "skipped",
+        }
+    }
+}
+
+impl fmt::Display for Stop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Stop::Refused(why) | Stop::Inconclusive(why) | Stop::Malformed(why) => f.write_str(why),
+            Stop::Unavailable(why) => write!(f, "unavailable: {why}"),
+            Stop::Unanswered => f.write_str("no response"),
+            Stop::Skipped(why) => write!(f, "{}{why}", symbolon_engine::report::skipped::PREFIX),
+        }
+    }
+}
+
+impl<E: Into<anyhow::Error>> From<E> for Stop {
+    fn from(error: E) -> Stop {
+        Stop::Malformed(format!("{:#}", error.into()))
+    }
+}
+
+impl Client {
+    pub fn new(workload: Workload, connection: Connection, node: usize, step: &Perform) -> Client {
+        let find = |all: &[&'static str], name: &str| all.iter().copied().find(|it| *it == name).unwrap_or_default();
+        let (user, app, caller) = (find(USERS, &step.user), find(APPS, &step.app), find(CALLERS, &step.by));
+        let (title, rng) = (step.action().title, Cell::new(KeyedRng::of(step.variant, 0)));
+        Client { workload, node, title, user, app, caller, event: Cell::new(0), connection, rng }
+    }
+
+    /// A client whose requests are decided on this view, and change nothing.
+    pub fn probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
+        let connection = Connection::Probe(Probe::new(view, now, crypto(Arc::new(Source::new(now.tick.0)))));
+        let (title, rng) = (String::new(), Cell::new(KeyedRng::of(now.tick.0, 0)));
+        Client { workload, node, title, user: "", app: "", caller: "", event: Cell::new(0), connection, rng }
+    }
+
+    pub fn present_now(&self, credential: &Credential) -> Outcome {
+        match (credential.of.present)(self, credential).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(outcome) => outcome,
+            Poll::Pending => unreachable!("a probe waits for nothing"),
+        }
+    }
+
+    pub fn has_older_member(&self) -> bool {
+        self.workload.model().has_older_member()
+    }
+
+    pub fn is_http(&self) -> bool {
+        matches!(self.connection, Connection::Http(_))
+    }
+
+    pub fn gateway(&self) -> &Gateway {
+        let Connection::Http(gateway) = &self.connection else { unreachable!("only turmoil mode has HTTP") };
+        gateway
+    }
+
+    pub fn now(&self) -> Now {
+        match &self.connection {
+            Connection::Core(asker) => asker.now(),
+            Connection::Http(gateway) => gateway.now(self.node),
+            Connection::Probe(probe) => probe.now,
+        }
+    }
+
+    /// The node's present state, for reads that the core offers as plain functions.
+    pub fn snapshot(&self) -> Probe {
+        if let Connection::Probe(probe) = &self.connection {
+            return probe.clone();
+        }
+        let source = Arc::new(Source::new(self.serial()));
+        Probe::new(self.workload.model().view(self.node), self.now(), crypto(source))
+    }
+
+    /// Sends a request to the core; in turmoil mode, through the node's driver.
+    pub async fn ask<Q: Question>(&self, question: Q) -> Outcome<Q::Answer> {
+        let answer = match &self.connection {
+            Connection::Core(asker) => asker.pose(question).await,
+            Connection::Http(gateway) => gateway.ask_driver(self.node, question).await,
+            Connection::Probe(probe) => Ok(probe.ask(question)),
+        };
+        answer.map_err(|error| Stop::Unavailable(error.to_string()))
+    }
+
+    /// Like [`Client::ask`], for a request that can be refused.
+    pub async fn decide<T, E: Fault>(&self, question: impl Question<Answer = Result<T, E>>) -> Outcome<T> {
+        self.ask(question).await?.map_err(|fault| fault.stop())
+    }
+
+    /// Sends an HTTP request, and checks the headers of the response. A status of 400 or above is an error.
+    pub async fn send(&self, mut request: HttpRequest) -> Outcome<Page> {
+        if request.path.starts_with("/ui/") && request.method != Method::GET {
+            request.headers.push(("origin", ISSUER.to_owned()));
+        }
+        let reply = self.gateway().send(self.node, request.clone()).await.map_err(|_| Stop::Unanswered)?;
+        let page = Page::new(&request, reply);
+        // The rules for the issuer's cookies do not apply to those of a protected site.
+        if request.headers.iter().all(|(name, _)| *name != "x-forwarded-host") && page.status != 502 {
+            responses::check(&request, &page, None).map_err(|error| error.context(page.summary()))?;
+        }
+        match page.status {
+            ..400 => Ok(page),
+            // The sign-in pages show a lockout as an error in their form.
+            400 if page.text.contains("Too many") => Err(Stop::Inconclusive("too many attempts".into())),
+            429 | 502 => Err(Stop::Inconclusive(page.outline())),
+            503 => Err(Stop::Unavailable(page.outline())),
+            _ => Err(Stop::Refused(page.outline())),
+        }
+    }
+
+    pub fn below(&self, end: usize) -> usize {
+        self.rng.set(self.rng.get().at(1));
+        self.rng.get().below(end as u64) as usize
+    }
+
+    pub fn once_in(&self, times: usize) -> bool {
+        self.below(times) == 0
+    }
+
+    pub fn one_of<T: Clone>(&self, all: &[T]) -> T {
+        all[self.below(all.len())].clone()
+    }
+
+    /// A number that is unique within the run.
+    pub fn serial(&self) -> u64 {
+        let mut model = self.workload.model();
+        model.serial += 1;
+        model.serial
+    }
+
+    /// What the model expects of a condition on this node now.
+    pub fn expects(&self, condition: Condition) -> Option<bool> {
+        let model = self.workload.model();
+        model.evaluate(&condition, &model.standpoint(self.node, self.now()))
+    }
+
+    /// Any matching credential: a valid one, one from the latest revocation, or an arbitrary one. The choice is stable
+    /// when shrinking removes other candidates.
+    pub fn any(&self, matches: impl Fn(&Credential) -> bool) -> Outcome<Arc<Credential>> {
+        let (rng, model) = (KeyedRng::of(self.below(1 << 30) as u64, 0), self.workload.model());
+        let at = model.standpoint(self.node, self.now());
+        let priority = |credential: &Credential| match (rng.below(5), model.verdict(credential, &at)) {
+            (0 | 1, Verdict::MustAccept) => 1,
+            (2 | 3, Verdict::MustReject(Reason::RevokedBy(event))) => 1 + event,
+            _ => 0,
+        };
+        let rank = |it: &&Arc<Credential>| (priority(it), rng.at(it.rank).word());
+        let found = model.credentials.iter().filter(|credential| matches(credential)).max_by_key(rank);
+        found.cloned().ok_or_else(|| Stop::Skipped("no such credential".to_owned()))
+    }
+
+    pub fn any_of(&self, of: &CredentialType) -> Outcome<Arc<Credential>> {
+        self.any(|credential| credential.of.name == of.name)
+    }
+
+    /// A user's latest unspent credential of one type that this node may accept.
+    pub fn usable(&self, of: &CredentialType, user: &str) -> Outcome<Arc<Credential>> {
+        let model = self.workload.model();
+        let at = model.standpoint(self.node, self.now());
+        let mut own = model.credentials.iter().filter(|it| it.of.name == of.name && it.user == user);
+        let found = own.rfind(|it| {
+            !model.spent.contains(&it.number) && !matches!(model.verdict(it, &at), Verdict::MustReject(_))
+        });
+        found.cloned().ok_or_else(|| Stop::Skipped(format!("{user} has no valid {}", of.name)))
+    }
+
+    /// Keeps [`Client::usable`] from returning a credential again.
+    pub fn spend(&self, credential: &Credential) {
+        self.workload.model().spent.insert(credential.number);
+    }
+}

@@ -1,0 +1,174 @@
+//! Credentials as the manual describes them: what revokes each one, what suspends it, and when it expires.
+
+use std::any::Any;
+use std::ops::{BitAnd, BitOr, Not, Range};
+use std::sync::Arc;
+
+use symbolon_core::state::CredentialKind;
+
+use super::client::{Client, Pending};
+
+/// The lifetime of a credential that does not expire.
+pub(super) const UNLIMITED_S: u64 = u32::MAX as u64;
+
+/// A named set of credentials that one event revokes together, such as the sessions of a user.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Scope(pub String);
+
+/// A statement about the replicated state. On a given node it is true, false or unknown.
+#[derive(Clone)]
+pub(super) enum Condition {
+    Constant(Option<bool>),
+    /// A sentence, such as "jan is disabled". It is false until a request sets it.
+    Fact(String),
+    /// The fact was last set at most this many seconds ago. Within the range, either answer is right.
+    Recent(String, Range<u64>),
+    Not(Box<Condition>),
+    Both(Box<[Condition; 2]>),
+}
+
+pub(super) const UNKNOWN: Condition = Condition::Constant(None);
+
+/// A type of credential, and how its owner presents it.
+pub(super) struct CredentialType {
+    pub name: &'static str,
+    /// `None` for passwords and factors.
+    pub kind: Option<CredentialKind>,
+    /// Whether only probes may call `present`, because it consumes the credential or has no HTTP form.
+    pub is_probe_only: bool,
+    pub present: Present,
+}
+
+type Present = for<'a> fn(&'a Client, &'a Credential) -> Pending<'a>;
+
+#[derive(Clone)]
+pub(super) struct Credential {
+    pub of: &'static CredentialType,
+    pub user: &'static str,
+    /// Empty unless the credential is for one app.
+    pub app: &'static str,
+    pub secret: String,
+    pub scopes: Vec<Scope>,
+    pub condition: Condition,
+    /// It is valid for at least the start of this range, and at most its end.
+    pub lifetime_s: Range<u64>,
+    /// Another credential whose expiry also ends this one.
+    pub expires_with: Option<usize>,
+    /// The indices in the model of this credential, and of the request that issued it.
+    pub number: usize,
+    pub event: usize,
+    /// A random number from the operation that issued it, for choices among credentials.
+    pub rank: u64,
+    pub details: Arc<dyn Any + Send + Sync>,
+}
+
+impl CredentialType {
+    pub const fn new(name: &'static str, kind: CredentialKind, present: Present) -> CredentialType {
+        CredentialType { kind: Some(kind), ..CredentialType::secret(name, present) }
+    }
+
+    pub const fn secret(name: &'static str, present: Present) -> CredentialType {
+        CredentialType { name, kind: None, is_probe_only: false, present }
+    }
+
+    pub const fn probe_only(self) -> CredentialType {
+        CredentialType { is_probe_only: true, ..self }
+    }
+
+    pub fn of(&'static self, user: &'static str, secret: impl AsRef<str>) -> Credential {
+        Credential {
+            of: self,
+            user,
+            app: "",
+            secret: secret.as_ref().to_owned(),
+            scopes: Vec::new(),
+            condition: true.into(),
+            lifetime_s: UNLIMITED_S..UNLIMITED_S,
+            expires_with: None,
+            number: 0,
+            event: 0,
+            rank: 0,
+            details: Arc::new(()),
+        }
+    }
+}
+
+impl Credential {
+    pub fn ends_with(mut self, scopes: impl IntoIterator<Item = Scope>) -> Credential {
+        self.scopes.extend(scopes);
+        self
+    }
+
+    /// Suspends the credential while the condition is false.
+    pub fn needs(self, condition: Condition) -> Credential {
+        Credential { condition: self.condition & condition, ..self }
+    }
+
+    pub fn lasts(self, lifetime_s: u64) -> Credential {
+        self.lasts_between(lifetime_s..lifetime_s)
+    }
+
+    pub fn lasts_between(self, lifetime_s: Range<u64>) -> Credential {
+        Credential { lifetime_s, ..self }
+    }
+
+    /// Attaches anything else that its owner keeps, such as its ID.
+    pub fn with(self, details: impl Any + Send + Sync) -> Credential {
+        Credential { details: Arc::new(details), ..self }
+    }
+
+    pub fn details<T: Any>(&self) -> &T {
+        self.details.downcast_ref().expect("all credentials of one type have the same type of details")
+    }
+
+    /// The scope of this credential, and of those that end with it.
+    pub fn scope(&self) -> Scope {
+        Scope(format!("credential {}", self.number))
+    }
+
+    pub fn title(&self) -> String {
+        let owner = if self.user.is_empty() { "the".to_owned() } else { format!("{}'s", self.user) };
+        let app = if self.app.is_empty() { String::new() } else { format!(" for {}", self.app) };
+        format!("{owner} {}{app}", self.of.name)
+    }
+}
+
+impl Condition {
+    /// The condition that this one has the given value.
+    pub fn is(self, value: bool) -> Condition {
+        if value { self } else { !self }
+    }
+}
+
+impl From<bool> for Condition {
+    fn from(value: bool) -> Condition {
+        Condition::Constant(Some(value))
+    }
+}
+
+impl Not for Condition {
+    type Output = Condition;
+
+    fn not(self) -> Condition {
+        match self {
+            Condition::Not(inner) => *inner,
+            other => Condition::Not(Box::new(other)),
+        }
+    }
+}
+
+impl BitAnd for Condition {
+    type Output = Condition;
+
+    fn bitand(self, other: Condition) -> Condition {
+        Condition::Both(Box::new([self, other]))
+    }
+}
+
+impl BitOr for Condition {
+    type Output = Condition;
+
+    fn bitor(self, other: Condition) -> Condition {
+        !(!self & !other)
+    }
+}

@@ -1,0 +1,255 @@
+//! The guarantees, as invariants over single responses. To add a guarantee, add a function to [`INVARIANTS`].
+//!
+//! They apply to the responses that operations receive, and to probes: each node decides on every credential whenever
+//! its verdict there changes, and again at intervals. A probe changes nothing.
+
+use std::sync::Arc;
+
+use symbolon_core::state::View;
+
+use super::client::{Client, Outcome, Stop};
+use super::credential::{Condition, Credential};
+use super::model::{Model, Reason, Standpoint, Status, Verdict};
+use crate::checks::is_missing_changes;
+use crate::plan::Plan;
+use crate::worlds::Stage;
+
+/// A running node has finished with an abandoned request after this time.
+const PROCESSING_MS: u64 = 2000;
+/// How often verdicts are updated, and how often credentials are probed although their verdict is unchanged.
+const UPDATE_MS: u64 = 400;
+const SWEEP_MS: u64 = 4000;
+/// A lookup at peers is certain to finish in time only if a message and a commit together take at most this long.
+const FAST_MS: u64 = 15;
+
+/// The name of a check, and the problem.
+type Violation = (&'static str, String);
+type Invariant = fn(&Case<'_>) -> Option<String>;
+
+const INVARIANTS: [(&str, Invariant); 3] =
+    [("credentials", revocation), ("credentials", validity), ("requests", availability)];
+
+/// What the manual says about the response to a request.
+#[derive(Clone, Default)]
+pub(super) struct Terms {
+    pub credential: Option<Arc<Credential>>,
+    /// The request must not succeed if one of these is false. Each comes with what a success would mean.
+    pub conditions: Vec<(Condition, String)>,
+    /// Whether a valid credential and true conditions suffice for success.
+    pub is_sufficient: bool,
+    /// Whether the response is the same for an invalid credential, although the request then has no effect.
+    pub hides_refusal: bool,
+    pub has_effects_if_refused: bool,
+    pub needs_peers: bool,
+    /// Whether a refusal counts toward a lockout.
+    pub is_guess: bool,
+    /// Whether it issued a credential.
+    pub has_issued: bool,
+}
+
+/// A request and its outcome.
+pub(super) struct Exchange {
+    pub event: usize,
+    pub terms: Terms,
+    pub outcome: Outcome,
+    pub at: Standpoint,
+    /// The node's view, if its readiness was the same throughout.
+    pub view: Option<Arc<View>>,
+}
+
+/// The progress of the probes on one node.
+#[derive(Clone, Default)]
+pub(super) struct Probes {
+    epoch: u64,
+    /// The time and the model's version at the last update and at the last complete sweep.
+    updated: (u64, u64),
+    swept: (u64, u64),
+    verdicts: Vec<Verdict>,
+}
+
+struct Case<'a> {
+    model: &'a Model,
+    plan: &'a Plan,
+    /// `None` for a probe.
+    event: Option<usize>,
+    terms: &'a Terms,
+    outcome: &'a Outcome,
+    at: &'a Standpoint,
+    view: Option<&'a View>,
+    verdict: Verdict,
+}
+
+/// A node never accepts a credential after it has received its revocation, or while it is expired or suspended.
+fn revocation(case: &Case<'_>) -> Option<String> {
+    case.outcome.as_ref().ok().filter(|()| !case.terms.hides_refusal)?;
+    let although = |condition| match case.model.explain(condition, case.at).join(" and ") {
+        facts if facts.is_empty() => facts,
+        facts => format!(", although {facts}"),
+    };
+    let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.terms.credential) else {
+        let mut conditions = case.terms.conditions.iter().filter(|_| case.plan.is_current(case.at.node));
+        let (unmet, what) =
+            conditions.find(|(condition, _)| case.model.evaluate(condition, case.at) == Some(false))?;
+        return Some(format!("{what}{}", although(unmet)));
+    };
+    let why = match reason {
+        Reason::RevokedBy(event) => {
+            format!(", although the node has received its revocation: {}", case.describe(event))
+        }
+        Reason::Expired => ", although it has expired".to_owned(),
+        Reason::Suspended => although(&credential.condition),
+    };
+    Some(format!("{} is accepted{why}", case.subject()))
+}
+
+/// Nothing ends a credential but the events that the manual lists.
+fn validity(case: &Case<'_>) -> Option<String> {
+    let Err(Stop::Refused(why)) = case.outcome else { return None };
+    case.must_succeed().then(|| format!("{} is rejected ({why}), although it is valid", case.subject()))
+}
+
+/// A node that knows that it is missing changes validates nothing, and a ready node serves.
+fn availability(case: &Case<'_>) -> Option<String> {
+    let (view, terms, faults) = (case.view?, case.terms, &case.model.conditions);
+    let reasons = || view.readiness.reasons.iter().map(|(reason, _)| *reason);
+    let is_healthy =
+        || view.readiness.is_ready() && !faults.has_disk_fault(case.at.node) && case.model.has_right_clocks(case.at);
+    let problem = match case.outcome {
+        Ok(()) if terms.credential.is_some() && !terms.hides_refusal && is_missing_changes(view) => {
+            format!("is accepted by a node that is missing changes ({})", reasons().collect::<Vec<_>>().join(", "))
+        }
+        Ok(()) if terms.has_issued && reasons().any(|reason| ["unconfirmed", "long_absence"].contains(&reason)) => {
+            "creates a credential on a node that may accept only restrictions".to_owned()
+        }
+        Err(Stop::Unavailable(why))
+            if is_healthy() && faults.changed_ms() < case.at.began_ms && !case.may_wait_for_peers() =>
+        {
+            format!("gets 503 from a ready node ({why}), which no fault explains")
+        }
+        Err(Stop::Unanswered) if is_healthy() && faults.changed_ms() < case.at.began_ms => {
+            "gets no response".to_owned()
+        }
+        _ => return None,
+    };
+    Some(format!("{} {problem}", case.subject()))
+}
+
+impl Case<'_> {
+    fn must_succeed(&self) -> bool {
+        let is_met = |(condition, _): &(Condition, String)| self.model.evaluate(condition, self.at) == Some(true);
+        self.terms.is_sufficient && self.verdict == Verdict::MustAccept && self.terms.conditions.iter().all(is_met)
+    }
+
+    /// Whether the manual's table of unreachable peers may explain a 503.
+    fn may_wait_for_peers(&self) -> bool {
+        if self.terms.needs_peers || !self.plan.is_current(self.at.node) {
+            return true;
+        }
+        let (faults, profile, gossip) = (&self.model.conditions, &self.plan.weather, self.plan.gossip.config());
+        let detection_ms = (gossip.heartbeat * 2 + gossip.interval + gossip.round_timeout).as_millis() as u64;
+        let is_settled = faults.changed_ms() + detection_ms < self.at.began_ms
+            && !faults.is_lossy()
+            && profile.latency.max.ms() + profile.commit.max.ms() <= FAST_MS;
+        // An invalid credential may refer to a key, user or app that only an unreachable peer has.
+        let is_plain_refusal = self.terms.is_sufficient && self.terms.credential.is_none();
+        !(self.must_succeed() || self.terms.is_guess || is_plain_refusal && is_settled)
+    }
+
+    fn describe(&self, event: usize) -> String {
+        let event = &self.model.events[event];
+        let (node, at_ms) = (&self.plan.nodes[event.node], event.began_ms);
+        format!("\"{}\" on {node} at {}.{:03} s", event.title, at_ms / 1000, at_ms % 1000)
+    }
+
+    fn subject(&self) -> String {
+        let of =
+            |credential: &Arc<Credential>| format!("{} from {}", credential.title(), self.describe(credential.event));
+        self.terms.credential.as_ref().map_or("the request".to_owned(), of)
+    }
+
+    fn check(&self) -> Result<(), (usize, Violation)> {
+        let Some((check, problem)) = INVARIANTS.iter().find_map(|(check, test)| Some((*check, test(self)?))) else {
+            return Ok(());
+        };
+        let context = self.event.map(|event| format!("{}: ", self.model.events[event].title)).unwrap_or_default();
+        Err((self.at.node, (check, format!("{context}{problem}"))))
+    }
+}
+
+impl Verdict {
+    fn label(self) -> &'static str {
+        match self {
+            Verdict::MustAccept => "must-accept",
+            Verdict::MustReject(_) => "must-reject",
+            Verdict::Either => "either",
+        }
+    }
+}
+
+/// Checks the responses since the last tick, and probes the nodes. An error names the node.
+pub(super) fn check(stage: &dyn Stage) -> Result<(), (usize, Violation)> {
+    let mut model = stage.run().names.workload.model();
+    model.conditions = stage.run().conditions.clone();
+    if let Some((node, problem)) = model.malformed.take() {
+        return Err((node, ("responses", problem)));
+    }
+    for exchange in std::mem::take(&mut model.unchecked) {
+        check_exchange(&mut model, stage.plan(), &exchange)?;
+    }
+    drop(model);
+    (0..stage.plan().nodes.len()).filter(|node| stage.answers(*node)).try_for_each(|node| probe(stage, node))
+}
+
+fn check_exchange(model: &mut Model, plan: &Plan, exchange: &Exchange) -> Result<(), (usize, Violation)> {
+    let Exchange { event, terms, outcome, at, view } = exchange;
+    let verdict = terms.credential.as_ref().map_or(Verdict::Either, |credential| model.verdict(credential, at));
+    if terms.credential.is_some() && matches!(outcome, Ok(()) | Err(Stop::Refused(_))) {
+        model.tally.add("verdict", verdict.label());
+    }
+    Case { model, plan, event: Some(*event), terms, outcome, at, view: view.as_deref(), verdict }.check()?;
+    model.version += 1;
+    model.events[*event].has_right_clock = model.has_right_clocks(at);
+    let event = &mut model.events[*event];
+    if outcome.is_ok() && terms.hides_refusal {
+        event.status = match verdict {
+            Verdict::MustAccept => Status::Applied,
+            Verdict::MustReject(Reason::RevokedBy(_)) if !terms.has_effects_if_refused => Status::NoEffect,
+            Verdict::MustReject(_) | Verdict::Either => Status::Uncertain,
+        };
+    }
+    Ok(())
+}
+
+fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
+    let (workload, at_ms, plan) = (&stage.run().names.workload, stage.at_ms(), stage.plan());
+    let mut model = workload.model();
+    let Some(view) = stage.shown(node).filter(|_| model.nodes[node].view.is_some()) else { return Ok(()) };
+    if model.conditions.changed_ms() + PROCESSING_MS < at_ms && stage.disk_is_idle(node) {
+        model.end_abandoned(node, at_ms - PROCESSING_MS, at_ms);
+    }
+    let (version, epoch) = (model.version, model.nodes[node].epoch);
+    let probes = &mut model.nodes[node].probes;
+    let is_due = |(last_ms, last): (u64, u64), interval_ms| last != version && last_ms + interval_ms <= at_ms;
+    if probes.epoch != epoch || is_due(probes.swept, SWEEP_MS) {
+        *probes = Probes { epoch, swept: (at_ms, version), ..Probes::default() };
+    } else if !is_due(probes.updated, UPDATE_MS) {
+        return Ok(());
+    }
+    probes.updated = (at_ms, version);
+    let (at, credentials) = (model.standpoint(node, stage.now(node)), model.credentials.clone());
+    let verdicts: Vec<Verdict> = credentials.iter().map(|credential| model.verdict(credential, &at)).collect();
+    let former = std::mem::replace(&mut model.nodes[node].probes.verdicts, verdicts.clone());
+    drop(model);
+    let client = Client::probe(workload.clone(), node, view.clone(), stage.now(node));
+    for (credential, verdict) in credentials.into_iter().zip(verdicts) {
+        if former.get(credential.number) == Some(&verdict) || verdict == Verdict::Either && !is_missing_changes(&view)
+        {
+            continue;
+        }
+        let outcome = client.present_now(&credential);
+        let terms = Terms { credential: Some(credential), is_sufficient: true, ..Terms::default() };
+        let (model, view) = (&*workload.model(), Some(&*view));
+        Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()?;
+    }
+    Ok(())
+}

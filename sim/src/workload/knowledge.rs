@@ -1,0 +1,78 @@
+//! Determines whether a node has received the effects of a request. This compares version vectors and expiring
+//! entries, and never interprets their contents.
+
+use std::sync::Arc;
+
+use symbolon_core::crdt::{Entry, ReplicaId};
+use symbolon_core::state::{EntryId, EntryKind, EntryValue, View};
+use symbolon_core::time::Wall;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Received {
+    No,
+    /// The node has some of the effects, or they are not known exactly.
+    Maybe,
+    Yes,
+}
+
+/// A node's state before and after a request. The difference includes the request's effects, and perhaps others.
+pub(super) struct Footprint {
+    before: Arc<View>,
+    after: Arc<View>,
+    /// The node's own replicas that wrote cells.
+    writers: Vec<ReplicaId>,
+    entries: Vec<EntryId>,
+}
+
+fn includes(id: &EntryId, value: Option<&EntryValue>, part: &EntryValue) -> bool {
+    value.is_some_and(|value| value == part || id.join(value, part) == *value)
+}
+
+/// The entries that every build replicates promptly.
+fn entries(view: &View) -> impl Iterator<Item = (Wall, &EntryId, &EntryValue)> {
+    let is_common = |kind: EntryKind| ![EntryKind::LISTED, EntryKind::RETIRED_KEY].contains(&kind);
+    view.entries.iter().filter(move |(_, id, _)| is_common(id.kind))
+}
+
+impl Footprint {
+    pub fn new(before: Arc<View>, after: Arc<View>) -> Footprint {
+        let (old, new) = (before.cells.vector(), after.cells.vector());
+        let writers = new.incarnations(after.identity.node).filter(|own| new.get(*own) > old.get(*own)).collect();
+        let changed = entries(&after).filter(|(_, id, value)| before.entries.get(id) != Some(value));
+        Footprint { writers, entries: changed.map(|(_, id, _)| *id).collect(), before, after }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.writers.is_empty() && self.entries.is_empty()
+    }
+
+    /// `is_gone` reports whether an entry with this expiry can no longer arrive.
+    pub fn received_by(&self, view: &View, is_gone: impl Fn(Wall, &EntryId) -> bool) -> Received {
+        let has_entry = |(expiry, id, value)| {
+            // Without a cell, nothing shows that the node would have received the expired entry.
+            let is_needed = || self.writers.is_empty() && self.entries.contains(id);
+            includes(id, view.entries.get(id), value) || is_gone(expiry, id) && !is_needed()
+        };
+        let (vector, before) = (view.cells.vector(), &self.before);
+        let is_unchanged = |id| view.entries.get(id).is_none_or(|value| includes(id, before.entries.get(id), value));
+        if vector.covers(self.after.cells.vector()) && entries(&self.after).all(has_entry) {
+            Received::Yes
+        } else if self.writers.iter().all(|writer| vector.get(*writer) <= before.cells.vector().get(*writer))
+            && self.entries.iter().all(is_unchanged)
+        {
+            Received::No
+        } else {
+            Received::Maybe
+        }
+    }
+
+    /// Whether a node has the keys with which the request may have signed or encrypted a credential. A
+    /// wrapping key must not disappear once the node `had_keys`, but a signing key can before its withdrawal arrives.
+    pub fn has_keys_at(&self, view: &View, had_keys: bool) -> bool {
+        [&self.before, &self.after].into_iter().all(|issuer| {
+            let sealing = issuer.wrapping.sealing.map(|index| issuer.wrapping.keys[index].id);
+            sealing.is_none_or(|id| had_keys || view.wrapping.keys.iter().any(|key| key.id == id))
+                && issuer.signer.as_ref().is_none_or(|signer| view.token_keys.contains_key(&*signer.kid))
+        })
+    }
+}

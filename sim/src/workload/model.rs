@@ -1,0 +1,441 @@
+//! The history of requests, and the verdict that it implies for a credential on a node: must accept, must reject, or
+//! either. Each exception here is one that a page in `docs/concepts` states.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+use symbolon_core::state::{EntryId, EntryKind, View};
+use symbolon_core::time::{Now, Tick, Wall};
+
+use super::credential::{Condition, Credential, Scope};
+use super::invariants::{Exchange, Probes};
+use super::knowledge::{Footprint, Received};
+use crate::checks::{Continuity, Moment, Observation};
+use crate::coverage::Tally;
+use crate::plan::Plan;
+use crate::worlds::stage::conditions::Conditions;
+
+const DAY_MS: u64 = 86_400_000;
+const CUTOFF_MS: u64 = 30 * DAY_MS;
+/// Within this time of its expiry, a credential gets either verdict. It exceeds the allowed clock drift.
+const MARGIN_MS: u64 = 12_000;
+/// An idle node notices a corrected clock within this time.
+const NOTICE_MS: u64 = 2_500;
+
+/// Which credentials of a scope a request revokes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reach {
+    /// All that were issued without knowledge of the request, also on the other side of a partition.
+    Concurrent,
+    /// Those whose issuance its node had received. It may revoke concurrent ones too.
+    Observed,
+    /// Any or none.
+    Uncertain,
+    /// Any or none, and it may also grant again what they granted, so that revoked ones appear to be valid.
+    Renewal,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Status {
+    /// The request is in progress, or its response does not show whether it took effect.
+    Uncertain,
+    Applied,
+    NoEffect,
+}
+
+/// One request or flow.
+pub(super) struct Event {
+    pub title: String,
+    pub node: usize,
+    pub status: Status,
+    pub began_ms: u64,
+    /// The node's wall clock at the beginning and at the end.
+    pub wall_ms: Range<u64>,
+    /// The true time at the beginning.
+    calendar_ms: u64,
+    pub has_right_clock: bool,
+    /// When the caller stopped waiting, while the node may still process the request.
+    pub abandoned_ms: Option<u64>,
+    /// Which other events the node had received when it processed this one.
+    pub seen: Vec<Received>,
+    before: Arc<View>,
+    footprint: Option<Footprint>,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Node {
+    pub view: Option<Arc<View>>,
+    /// For each event, whether the node has its effects, and the keys for the credentials that it issued.
+    pub received: Vec<Received>,
+    pub has_keys: Vec<bool>,
+    /// Counts the starts of the node and the changes of its readiness.
+    pub epoch: u64,
+    pub probes: Probes,
+    command: Option<usize>,
+    is_older: bool,
+    is_leaving: bool,
+}
+
+/// A node's situation throughout a request.
+#[derive(Clone)]
+pub(super) struct Standpoint {
+    pub node: usize,
+    doubts_clock: bool,
+    /// Whether the node still has cutoffs that its peers may have purged.
+    has_expired_cutoffs: bool,
+    pub began_ms: u64,
+    pub wall_ms: Range<u64>,
+    pub received: Vec<Received>,
+    pub has_keys: Vec<bool>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    MustAccept,
+    MustReject(Reason),
+    Either,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reason {
+    RevokedBy(usize),
+    Expired,
+    Suspended,
+}
+
+#[derive(Default)]
+pub(super) struct Model {
+    pub nodes: Vec<Node>,
+    pub events: Vec<Event>,
+    pub credentials: Vec<Arc<Credential>>,
+    /// The single-use credentials that their owners have sent.
+    pub spent: BTreeSet<usize>,
+    pub revocations: BTreeMap<Scope, Vec<(usize, Reach)>>,
+    /// The events that set each fact, with the value. `None` is an unknown value.
+    pub writes: BTreeMap<String, Vec<(usize, Option<bool>)>>,
+    /// The responses since the last tick.
+    pub unchecked: Vec<Exchange>,
+    pub malformed: Option<(usize, String)>,
+    /// The injected faults, as of the last tick.
+    pub conditions: Conditions,
+    pub tally: Tally,
+    /// Increases whenever a verdict or a response may have changed.
+    pub version: u64,
+    pub serial: u64,
+    pub is_started: bool,
+    /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
+    has_renewals: bool,
+}
+
+fn get(received: &[Received], event: usize) -> Received {
+    received.get(event).copied().unwrap_or(Received::No)
+}
+
+impl Model {
+    pub fn new(plan: &Plan, tally: Tally) -> Model {
+        let node = |node| Node { is_older: !plan.is_current(node), is_leaving: !plan.heals(node), ..Node::default() };
+        Model { nodes: (0..plan.nodes.len()).map(node).collect(), tally, ..Model::default() }
+    }
+
+    pub fn has_older_member(&self) -> bool {
+        self.nodes.iter().any(|node| node.is_older)
+    }
+
+    /// Records a command on a node's host that may revoke these scopes, now or at the node's next start.
+    pub fn begin_command(&mut self, title: &str, Moment { node, at_ms, .. }: Moment<'_>, scopes: [Scope; 2]) {
+        let event = self.begin(title.to_owned(), node, Now { tick: Tick(at_ms), wall: Wall(0) });
+        scopes
+            .into_iter()
+            .for_each(|scope| self.revocations.entry(scope).or_default().push((event, Reach::Concurrent)));
+        (self.events[event].abandoned_ms, self.nodes[node].command) = (Some(at_ms), Some(event));
+    }
+
+    /// Records that the node's latest command has taken effect.
+    pub fn confirm_command(&mut self, moment: Moment<'_>) {
+        if let Some(event) = self.nodes[moment.node].command.take() {
+            self.events[event].status = Status::Applied;
+        }
+    }
+
+    pub fn view(&self, node: usize) -> Arc<View> {
+        self.nodes[node].view.clone().expect("requests go only to nodes that have started")
+    }
+
+    pub fn standpoint(&self, node: usize, now: Now) -> Standpoint {
+        let (received, has_keys) = (self.nodes[node].received.clone(), self.nodes[node].has_keys.clone());
+        let doubts_clock = self.view(node).readiness.reasons.iter().any(|(reason, _)| reason.starts_with("clock_"));
+        let is_expired = |(expiry, id, _): (Wall, &EntryId, _)| id.kind == EntryKind::CUTOFF && expiry < now.wall;
+        let has_expired_cutoffs = self.view(node).entries.iter().any(is_expired);
+        Standpoint {
+            node,
+            doubts_clock,
+            has_expired_cutoffs,
+            began_ms: now.tick.0,
+            wall_ms: now.wall.0..now.wall.0,
+            received,
+            has_keys,
+        }
+    }
+
+    /// Records that a request was sent. Until it ends, any node may have its effects.
+    pub fn begin(&mut self, title: String, node: usize, now: Now) -> usize {
+        self.events.push(Event {
+            title,
+            node,
+            status: Status::Uncertain,
+            began_ms: now.tick.0,
+            wall_ms: now.wall.0..now.wall.0,
+            calendar_ms: self.conditions.calendar_ms(now.tick.0),
+            has_right_clock: false,
+            abandoned_ms: None,
+            seen: Vec::new(),
+            before: self.view(node),
+            footprint: None,
+        });
+        for node in &mut self.nodes {
+            node.received.push(Received::Maybe);
+            node.has_keys.push(false);
+        }
+        self.events.len() - 1
+    }
+
+    /// Records that the node's present state includes all effects of a request. Returns whether it may have any.
+    pub fn end(&mut self, event: usize, at_ms: u64) -> bool {
+        let footprint = Footprint::new(self.events[event].before.clone(), self.view(self.events[event].node));
+        let has_effects = !footprint.is_empty();
+        (self.events[event].footprint, self.events[event].abandoned_ms) = (Some(footprint), None);
+        for node in 0..self.nodes.len() {
+            self.nodes[node].received[event] = Received::No;
+            self.update(node, event, at_ms);
+        }
+        has_effects
+    }
+
+    /// Ends the requests to a node that were abandoned before this time.
+    pub fn end_abandoned(&mut self, node: usize, before_ms: u64, at_ms: u64) {
+        for event in 0..self.events.len() {
+            if self.events[event].node == node && self.events[event].abandoned_ms.is_some_and(|ms| ms < before_ms) {
+                self.end(event, at_ms);
+            }
+        }
+    }
+
+    pub fn observe(&mut self, Moment { node, at_ms, .. }: Moment<'_>, observation: &Observation<'_>) {
+        let view = match observation {
+            Observation::Booted { view, disk } => {
+                if *disk == Continuity::Broken {
+                    // A restore takes effect on the new disk, and all other requests on the old one.
+                    let restore = self.nodes[node].command.filter(|event| self.events[*event].abandoned_ms.is_some());
+                    restore.iter().for_each(|event| {
+                        (self.events[*event].abandoned_ms, self.events[*event].before) =
+                            (Some(at_ms + 1), Arc::clone(view))
+                    });
+                    self.end_abandoned(node, at_ms + 1, at_ms);
+                    let ended = self.events.iter().enumerate().filter(|(_, event)| event.footprint.is_some());
+                    ended.for_each(|(event, _)| self.nodes[node].received[event] = Received::No);
+                    self.nodes[node].has_keys.fill(false);
+                }
+                self.nodes[node].epoch += 1;
+                view
+            }
+            Observation::Published { before, after, .. } => {
+                let is_renewed = |(expiry, id, value): (Wall, &EntryId, _)| {
+                    id.kind == EntryKind::CUTOFF
+                        && before.entries.get(id) == Some(value)
+                        && before.entries.expiry(id).is_some_and(|former| former.0 + DAY_MS < expiry.0)
+                };
+                self.has_renewals |= after.entries.iter().any(is_renewed);
+                let state =
+                    |view: &View| (view.is_caught_up, Vec::from_iter(view.readiness.reasons.iter().map(|it| it.0)));
+                self.nodes[node].epoch += u64::from(state(before) != state(after));
+                after
+            }
+            _ => return,
+        };
+        self.nodes[node].view = Some(Arc::clone(view));
+        self.version += 1;
+        (0..self.events.len()).for_each(|event| self.update(node, event, at_ms));
+    }
+
+    /// What a node has received stays received while it keeps its disk, whatever its state shows later.
+    fn update(&mut self, node: usize, event: usize, at_ms: u64) {
+        let (Node { view, received, has_keys, .. }, sent) = (&self.nodes[node], &self.events[event]);
+        let (Some(view), Some(footprint), false) = (view, &sent.footprint, sent.status == Status::NoEffect) else {
+            return;
+        };
+        let is_gone = |expiry: Wall, id: &EntryId| {
+            let now = Wall(self.conditions.calendar_ms(at_ms));
+            expiry < now && self.nodes.iter().flat_map(|it| &it.view).all(|it| it.entries.expiry(id) < Some(now))
+        };
+        // After 30 days, a partitioned member may have retired a key that is still in use.
+        let may_retire =
+            self.nodes.len() > 1 && self.conditions.calendar_ms(at_ms) > self.conditions.calendar_ms(0) + CUTOFF_MS;
+        let has_keys = footprint.has_keys_at(view, has_keys[event] && !may_retire);
+        if received[event] != Received::Yes
+            && let latest @ (Received::Maybe | Received::Yes) = footprint.received_by(view, is_gone)
+        {
+            self.nodes[node].received[event] = latest;
+        }
+        self.nodes[node].has_keys[event] = has_keys;
+    }
+
+    /// Whether all clocks are right, and the node has had the time to repair the effects of a wrong one.
+    pub fn has_right_clocks(&self, at: &Standpoint) -> bool {
+        !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(NOTICE_MS))
+    }
+
+    pub fn verdict(&self, credential: &Credential, at: &Standpoint) -> Verdict {
+        if self.nodes[at.node].is_older {
+            return Verdict::Either;
+        }
+        let issuance = &self.events[credential.event];
+        let has_right_clock = issuance.has_right_clock && self.has_right_clocks(at);
+        let mut is_certain = has_right_clock
+            && get(&at.received, credential.event) == Received::Yes
+            && at.has_keys.get(credential.event) == Some(&true)
+            && !at.has_expired_cutoffs
+            && !self.nodes[issuance.node].is_leaving
+            && !self.nodes[issuance.node].is_older
+            && self.conditions.largest_clock_error_ms() <= DAY_MS;
+        let revocations = credential.scopes.iter().filter_map(|scope| self.revocations.get(scope)).flatten();
+        // Only a renewal that knew of a revocation escapes it.
+        let may_be_renewed = |revocation: usize| {
+            revocations.clone().any(|(event, reach)| {
+                let Event { seen, status, .. } = &self.events[*event];
+                let may_have_known = *status != Status::Applied || get(seen, revocation) != Received::No;
+                *reach == Reach::Renewal && may_have_known && self.revokes(*event, *reach, credential, at).is_none()
+            })
+        };
+        // The cutoff of a later event includes earlier ones, and can arrive before them.
+        let may_be_included = |revocation: usize| {
+            revocations.clone().any(|(event, _)| {
+                get(&issuance.seen, *event) != Received::No
+                    && get(&self.events[*event].seen, revocation) != Received::No
+            })
+        };
+        for (event, reach) in revocations.clone() {
+            match self.revokes(*event, *reach, credential, at) {
+                Some(true) if !may_be_renewed(*event) && !may_be_included(*event) => {
+                    return Verdict::MustReject(Reason::RevokedBy(*event));
+                }
+                Some(false) => {}
+                _ => is_certain = false,
+            }
+        }
+        let parent = credential.expires_with.map_or(credential, |number| &self.credentials[number]);
+        let are_current = [credential, parent].map(|it| self.is_within(&self.events[it.event], &it.lifetime_s, at));
+        match (are_current, self.evaluate(&credential.condition, at)) {
+            ([Some(false), _] | [_, Some(false)], _) => Verdict::MustReject(Reason::Expired),
+            (_, Some(false)) => Verdict::MustReject(Reason::Suspended),
+            ([Some(true), Some(true)], Some(true)) if is_certain => Verdict::MustAccept,
+            _ => Verdict::Either,
+        }
+    }
+
+    fn revokes(&self, event: usize, reach: Reach, credential: &Credential, at: &Standpoint) -> Option<bool> {
+        let (revocation, issuance) = (&self.events[event], &self.events[credential.event]);
+        let (was_known, is_known) = (get(&issuance.seen, event), get(&at.received, event));
+        let is_earlier = event == credential.event || was_known == Received::Yes;
+        if revocation.status == Status::NoEffect || is_known == Received::No {
+            return Some(false);
+        }
+        if is_earlier {
+            return (!self.has_renewals || issuance.calendar_ms + MARGIN_MS < revocation.calendar_ms + CUTOFF_MS)
+                .then_some(false);
+        }
+        let is_observed = get(&revocation.seen, credential.event) == Received::Yes;
+        // Only running nodes renew a cutoff, or make it permanent in place of an older member.
+        let has_mark = credential.expires_with.is_none()
+            && credential.lifetime_s.end * 1000 > CUTOFF_MS
+            && !self.nodes[revocation.node].is_older;
+        let may_have_lapsed = !has_mark
+            && self.conditions.calendar_ms(at.began_ms).max(at.wall_ms.end) + MARGIN_MS
+                > revocation.calendar_ms + CUTOFF_MS
+            && self.conditions.longest_stop_ms() > 7 * DAY_MS;
+        let applies = reach == Reach::Concurrent || reach == Reach::Observed && is_observed;
+        let is_in_force = revocation.status == Status::Applied && is_known == Received::Yes && !may_have_lapsed;
+        (applies && is_in_force && was_known == Received::No).then_some(true)
+    }
+
+    /// Whether at most `span_s` has passed since an event.
+    fn is_within(&self, event: &Event, span_s: &Range<u64>, at: &Standpoint) -> Option<bool> {
+        if !event.has_right_clock || !self.has_right_clocks(at) {
+            None
+        } else if at.wall_ms.start > event.wall_ms.end + span_s.end * 1000 + MARGIN_MS {
+            Some(false)
+        } else {
+            (at.wall_ms.end + MARGIN_MS < event.wall_ms.start + span_s.start * 1000).then_some(true)
+        }
+    }
+
+    /// The writes of a fact that the node may have.
+    fn writes_at<'a>(
+        &'a self,
+        fact: &str,
+        at: &'a Standpoint,
+    ) -> impl Iterator<Item = (usize, Option<bool>)> + Clone {
+        self.writes.get(fact).into_iter().flatten().copied().filter(|(event, _)| {
+            self.events[*event].status != Status::NoEffect && get(&at.received, *event) != Received::No
+        })
+    }
+
+    /// `None` if the node's state allows both answers, as it does after conflicting concurrent writes.
+    pub fn evaluate(&self, condition: &Condition, at: &Standpoint) -> Option<bool> {
+        let is_certain =
+            |event: usize| self.events[event].status == Status::Applied && get(&at.received, event) == Received::Yes;
+        match condition {
+            Condition::Constant(value) => *value,
+            Condition::Not(inner) => self.evaluate(inner, at).map(|value| !value),
+            Condition::Both(parts) => match [0, 1].map(|part| self.evaluate(&parts[part], at)) {
+                [Some(false), _] | [_, Some(false)] => Some(false),
+                [first, second] => first.and(second),
+            },
+            Condition::Fact(fact) => {
+                let writes = self.writes_at(fact, at);
+                let certain = || writes.clone().filter(|(event, _)| is_certain(*event));
+                let is_overwritten =
+                    |event| certain().any(|(later, _)| get(&self.events[later].seen, event) == Received::Yes);
+                let latest = writes.clone().filter(|(event, _)| !is_overwritten(*event)).map(|(_, value)| value);
+                let mut values = latest.chain(certain().next().is_none().then_some(Some(false)));
+                values.next()?.filter(|first| values.all(|value| value == Some(*first)))
+            }
+            Condition::Recent(fact, span_s) => {
+                let mut ages = self
+                    .writes_at(fact, at)
+                    .map(|(event, _)| (event, self.is_within(&self.events[event], span_s, at)));
+                match ages.clone().any(|(event, is_recent)| is_certain(event) && is_recent == Some(true)) {
+                    true => Some(true),
+                    false => ages.all(|(_, is_recent)| is_recent == Some(false)).then_some(false),
+                }
+            }
+        }
+    }
+
+    /// The facts that give a condition its value.
+    pub fn explain(&self, condition: &Condition, at: &Standpoint) -> Vec<String> {
+        let value = self.evaluate(condition, at);
+        match condition {
+            Condition::Constant(_) => Vec::new(),
+            Condition::Not(inner) => self.explain(inner, at),
+            Condition::Both(parts) => {
+                let decisive = parts.iter().filter(|part| self.evaluate(part, at) == value);
+                decisive.flat_map(|part| self.explain(part, at)).collect()
+            }
+            Condition::Fact(fact) | Condition::Recent(fact, _) if value == Some(true) => vec![fact.clone()],
+            Condition::Fact(fact) | Condition::Recent(fact, _) => vec![fact.replacen(" is ", " is not ", 1)],
+        }
+    }
+
+    /// Extends the standpoint from the beginning of a request to its end.
+    pub fn extend(&self, at: &mut Standpoint, own: usize, now: Now) {
+        let latest = self.nodes[at.node].received.iter().enumerate();
+        let throughout = latest.map(|(event, latest)| match (get(&at.received, event), latest) {
+            _ if event == own => Received::No,
+            (Received::Yes, _) => Received::Yes,
+            (_, Received::No) => Received::No,
+            _ => Received::Maybe,
+        });
+        (at.received, at.wall_ms.end) = (throughout.collect(), now.wall.0);
+    }
+}

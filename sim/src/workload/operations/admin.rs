@@ -1,0 +1,170 @@
+//! Sends administrative requests as the step's caller: the operator, a signed-in user, or a script with an API token.
+
+use symbolon_core::admin::{AuthenticateApiToken, OnBehalfOf};
+use symbolon_core::ask::{Actor, Question, Refusal};
+use symbolon_core::state::TokenRole;
+
+use super::api_tokens::{self, API_TOKEN};
+use super::*;
+use crate::scripts::http::with_json;
+
+pub(super) struct Admin<'a> {
+    pub cx: &'a Client,
+    /// A session or an API token. `None` for the operator.
+    pub credential: Option<Arc<Credential>>,
+}
+
+/// The HTTP forms of an administrative request.
+pub(super) struct Route {
+    api: HttpRequest,
+    /// A form of the console: its path, its fields, and whether the browser first opens the page at that path.
+    form: Option<(String, String, bool)>,
+}
+
+pub(super) enum Response<T> {
+    Core(T),
+    Http(Value),
+}
+
+/// A method and a path below `/api/admin/`, such as `DELETE users/jan`.
+pub(super) fn api(line: impl AsRef<str>, body: Value) -> Route {
+    let (method, path) = line.as_ref().split_once(' ').expect("a route has a method");
+    let api = with_json(method.parse().expect("a valid method"), &format!("/api/admin/{path}"), &body);
+    Route { api, form: None }
+}
+
+impl Route {
+    /// Adds a page below `/ui/` that asks for confirmation.
+    pub fn or_page(self, path: String) -> Route {
+        Route { form: Some((format!("/ui/{path}"), String::new(), true)), ..self }
+    }
+
+    pub fn or_button(self, path: String, fields: String) -> Route {
+        Route { form: Some((format!("/ui/{path}"), fields, false)), ..self }
+    }
+}
+
+impl Client {
+    pub(super) async fn admin(&self) -> Outcome<Admin<'_>> {
+        let credential = match self.caller {
+            "" => None,
+            SCRIPT => Some(match self.usable(&API_TOKEN, ROOT) {
+                Ok(token) => token,
+                Err(_) => api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?,
+            }),
+            user => Some(self.session_of(user).await?),
+        };
+        Ok(Admin { cx: self, credential })
+    }
+}
+
+impl Admin<'_> {
+    pub fn user(&self) -> Option<&'static str> {
+        self.credential.as_ref().map(|credential| credential.user)
+    }
+
+    fn token_role(&self) -> Option<TokenRole> {
+        self.credential.as_ref().filter(|it| it.of.name == API_TOKEN.name).map(|token| *token.details())
+    }
+
+    /// The condition that the caller may do this, given that the help desk may under the condition `help_desk`.
+    pub fn is_permitted(&self, help_desk: Condition) -> Condition {
+        let Some(user) = self.user() else { return true.into() };
+        let by_token = match self.token_role() {
+            None | Some(TokenRole::Admin) => true.into(),
+            Some(TokenRole::HelpDesk) => help_desk.clone(),
+            Some(TokenRole::ReadOnly) => false.into(),
+        };
+        by_token & (is_member(user, ADMINS) | is_member(user, HELPERS) & help_desk)
+    }
+
+    /// Begins a request that requires an administrator.
+    pub fn request(&self) -> Request<'_> {
+        self.request_if(self.is_permitted(false.into()))
+    }
+
+    /// Begins a request that the help desk may make for a user without a role.
+    pub fn request_for(&self, user: &str) -> Request<'_> {
+        self.request_if(self.is_permitted(has_no_role(user)))
+    }
+
+    pub fn request_if(&self, is_permitted: Condition) -> Request<'_> {
+        let Some(credential) = &self.credential else { return self.cx.request() };
+        // The HTTP layer checks roles.
+        self.cx.with(credential).needs(if self.cx.is_http() { is_permitted } else { UNKNOWN })
+    }
+
+    /// What revokes the node invitations that this caller creates.
+    pub fn delegation(&self) -> Vec<Scope> {
+        match &self.credential {
+            Some(token) if self.token_role().is_some() => token.scopes.clone(),
+            Some(session) => vec![cluster(), account(session.user)],
+            None => Vec::new(),
+        }
+    }
+
+    /// What revokes the links that this caller creates.
+    pub fn authorship(&self) -> Vec<Scope> {
+        let of_user = |user| [created_links(user), membership(user, if user == DESK { HELPERS } else { ADMINS })];
+        self.user().into_iter().flat_map(of_user).chain(self.delegation()).collect()
+    }
+
+    /// Sends a change, and ignores the contents of the response.
+    pub async fn change<T: Send + 'static>(
+        &self,
+        question: impl Question<Answer = Result<T, Refusal>>,
+        route: Route,
+    ) -> Outcome {
+        self.call(|_| question, route).await.map(drop)
+    }
+
+    pub async fn call<T: Send + 'static, Q>(
+        &self,
+        question: impl FnOnce(Actor) -> Q,
+        route: Route,
+    ) -> Outcome<Response<T>>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+    {
+        if self.cx.is_http() {
+            return Box::pin(self.http(route)).await.map(Response::Http);
+        }
+        let actor = self.actor().await?;
+        self.cx.decide(OnBehalfOf(actor.clone(), question(actor))).await.map(Response::Core)
+    }
+
+    pub async fn actor(&self) -> Outcome<Actor> {
+        Ok(match &self.credential {
+            None => Actor::Operator,
+            Some(token) if self.token_role().is_some() => Actor::ApiToken(
+                self.cx.decide(AuthenticateApiToken { token: token.secret.clone().into() }).await?.into(),
+            ),
+            Some(session) => Actor::User(self.cx.open(session).await?.user),
+        })
+    }
+
+    pub async fn http(&self, Route { mut api, form }: Route) -> Outcome<Value> {
+        let cx = self.cx;
+        match (&self.credential, form.filter(|_| cx.once_in(2))) {
+            (None, _) => api.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &api, 0, cx.serial())),
+            (Some(token), _) if self.token_role().is_some() => {
+                api.authorization = Some(format!("Bearer {}", token.secret))
+            }
+            (Some(session), None) => return Ok(cx.browse(session, api).await?.json()?),
+            (Some(session), Some((path, fields, is_page))) => {
+                let mut request = post_encoded(&path, fields);
+                if is_page {
+                    let page = cx.browse(session, get(&path)).await?;
+                    request = page.form(&path).map_err(|_| Stop::Refused(page.outline()))?.submit(&path, &[]);
+                }
+                let page = cx.browse(session, request).await?;
+                return if page.confirms_change() {
+                    Ok(Value::Null)
+                } else {
+                    Err(Stop::Inconclusive(page.outline()))
+                };
+            }
+        }
+        Ok(cx.send(api).await?.json()?)
+    }
+}

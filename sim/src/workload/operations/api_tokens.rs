@@ -1,0 +1,72 @@
+//! Administrators create and revoke API tokens.
+
+use std::time::Duration;
+
+use symbolon_core::admin::{AuthenticateApiToken, CreateApiToken, RevokeApiToken};
+use symbolon_core::state::{TokenGrant, TokenRole};
+
+use super::admin::{Admin, Response};
+use super::*;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("add-api-token", 3, "CALLER creates an API token for USER", |cx| Box::pin(add(cx)))
+        .routine()
+        .users(&[ROOT, DESK]),
+    operation("revoke-api-token", 1, "CALLER revokes an API token", |cx| Box::pin(revoke(cx)))
+        .after(&["add-api-token"]),
+];
+
+/// Its details are its role.
+pub(super) static API_TOKEN: CredentialType =
+    CredentialType::new("API token", CredentialKind::ApiToken, |cx, it| Box::pin(present(cx, it)));
+
+async fn present(cx: &Client, token: &Credential) -> Outcome {
+    if !cx.is_http() {
+        return cx.decide(AuthenticateApiToken { token: token.secret.clone().into() }).await.map(drop);
+    }
+    cx.send(HttpRequest { authorization: Some(format!("Bearer {}", token.secret)), ..get("/api/admin/users") })
+        .await
+        .map(drop)
+}
+
+async fn add(cx: &Client) -> Outcome {
+    let role = if cx.user == DESK { TokenRole::HelpDesk } else { cx.one_of(&TokenRole::ALL) };
+    create(&cx.admin().await?, cx.user, role).await.map(drop)
+}
+
+pub(super) async fn create(admin: &Admin<'_>, owner: &'static str, role: TokenRole) -> Outcome<Arc<Credential>> {
+    let cx = admin.cx;
+    let (name, lifetime) = (format!("script{}", cx.serial()), Duration::from_secs(cx.one_of(&[1, 366]) * DAY_S));
+    let grants = [TokenGrant::Nodes, TokenGrant::Settings, TokenGrant::Administrators]
+        .into_iter()
+        .filter(|_| role == TokenRole::Admin);
+    let mut body = json!({ "name": name, "role": role.name(), "owner": owner, "expires_in": lifetime.as_secs() });
+    body["grants"] = grants.clone().map(TokenGrant::name).collect();
+    let question = |creator| CreateApiToken {
+        name,
+        role,
+        grants: grants.collect(),
+        lifetime,
+        owner: Some(owner.into()),
+        creator,
+    };
+    let request = admin.request().needs(is_active(owner) & !has_no_role(owner));
+    let token = match request.send(admin.call(question, api("POST tokens", body))).await? {
+        Response::Core(created) => created.token.to_string(),
+        Response::Http(created) => text_in(&created, "token")?,
+    };
+    let token = API_TOKEN
+        .of(owner, token)
+        .with(role)
+        .ends_with([cluster(), account(owner)])
+        .ends_with(admin.user().map(account));
+    // The token of an owner without a role authenticates, but is permitted nothing.
+    Ok(cx.issue(token.needs(is_active(owner) & (!has_no_role(owner) | UNKNOWN)).lasts(lifetime.as_secs())))
+}
+
+async fn revoke(cx: &Client) -> Outcome {
+    let (admin, token) = (cx.admin().await?, cx.any_of(&API_TOKEN)?);
+    let id = token.secret.split('_').nth(2).unwrap_or_default();
+    let route = api(format!("DELETE tokens/{id}"), Value::Null).or_page(format!("settings/tokens/{id}/revoke"));
+    admin.request().revokes([token.scope()]).send(admin.change(RevokeApiToken { id: id.into() }, route)).await
+}

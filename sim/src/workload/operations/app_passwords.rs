@@ -1,0 +1,62 @@
+//! Users create app passwords, and administrators revoke them.
+
+use std::time::Duration;
+
+use symbolon_core::login::{CreateAppPassword, RevokeAppPasswords};
+
+use super::*;
+use crate::worlds::client::api::basic;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("add-app-password", 4, "USER creates an app password for APP", |cx| Box::pin(create(cx)))
+        .routine()
+        .users(USERS)
+        .apps(&[MAIL, PORTAL]),
+    operation("revoke-app-passwords", 1, "CALLER revokes USER's app passwords", |cx| Box::pin(revoke(cx)))
+        .users(USERS),
+];
+
+/// Its details are its ID, which the account page does not show.
+pub(super) static APP_PASSWORD: CredentialType =
+    CredentialType::new("app password", CredentialKind::AppPassword, |cx, it| {
+        Box::pin(async {
+            match it.app {
+                MAIL => ldap::bind(cx, it).await.map(drop),
+                _ => sites::admit(cx, it.user, ("authorization", &basic(it.user, &it.secret))).await,
+            }
+        })
+    });
+
+async fn create(cx: &Client) -> Outcome {
+    let (user, app, session) = (cx.user, cx.app, cx.session_of(cx.user).await?);
+    let (name, days) = (format!("device {}", cx.serial()), cx.once_in(4).then_some(30));
+    let send = async {
+        if cx.is_http() {
+            let days = days.map(|days| days.to_string()).unwrap_or_default();
+            let form = post_form("/ui/account/app-passwords", &[("app", app), ("name", &name), ("days", &days)]);
+            return Ok((cx.browse(&session, form).await?.between("<code id=\"app-password\">", "</code>")?, None));
+        }
+        let (session, lifetime) = (cx.open(&session).await?, days.map(|days| Duration::from_secs(days * DAY_S)));
+        let created = cx.decide(CreateAppPassword { session, client: app.into(), name, lifetime }).await?;
+        Ok((created.password.to_string(), Some(created.id)))
+    };
+    let (secret, id) = cx.with(&session).needs(exists(app) & is_assigned(user, app)).send(send).await?;
+    let password =
+        APP_PASSWORD.of(user, secret).with(id).for_app(app, session.is_mfa()).ends_with([app_passwords(user)]);
+    let password = password.needs(if user == GUEST {
+        providers::has_recent_sign_in() | !suspends_app_passwords() & UNKNOWN
+    } else {
+        true.into()
+    });
+    cx.present(&cx.issue(password.lasts(days.map_or(UNLIMITED_S, |days| days * DAY_S)))).await
+}
+
+async fn revoke(cx: &Client) -> Outcome {
+    let (admin, user) = (cx.admin().await?, cx.user);
+    let one = cx.usable(&APP_PASSWORD, user).ok().filter(|_| cx.once_in(2));
+    let (id, scope) = one.and_then(|one| Some((one.details::<Option<String>>().clone()?, one.scope()))).unzip();
+    let route = api(format!("DELETE users/{user}/app-passwords"), Value::Null);
+    let route = route.or_button(format!("people/{user}/app-passwords"), "all=yes".into());
+    let request = admin.request_for(user).revokes([scope.unwrap_or_else(|| app_passwords(user))]);
+    request.send(admin.change(RevokeAppPasswords { user: user.into(), id }, route)).await
+}

@@ -1,0 +1,107 @@
+//! Requests about the whole cluster: its keys, node invitations, and the revocation of everything.
+
+use symbolon_core::admin::*;
+use symbolon_core::replica::{Fact, IdentityKeys};
+use symbolon_core::testkit;
+
+use super::admin::Response;
+use super::oauth::{ACCESS_TOKEN, kid_of};
+use super::*;
+use crate::checks::{Moment, Observation, RecoveryStep};
+use crate::scripts::keys::base64url;
+use crate::workload::model::Model;
+use crate::worlds::turmoil_mode::read_invitation;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("end-everything", 1, "CALLER revokes all sessions in the cluster", |cx| Box::pin(end_everything(cx))),
+    operation("rotate-key", 1, "CALLER rotates a signing or wrapping key", |cx| Box::pin(rotate_key(cx))),
+    operation("withdraw-key", 1, "CALLER withdraws a signing key", |cx| Box::pin(withdraw_key(cx)))
+        .after(&["authorize"]),
+    operation("invite-node", 2, "CALLER invites a node", |cx| Box::pin(invite_node(cx))).routine(),
+    operation("revoke-node-invitation", 1, "CALLER revokes a node invitation", |cx| Box::pin(revoke_invitation(cx)))
+        .after(&["invite-node"]),
+];
+
+/// Its details are the invitation and the node that created it, which is the only one to accept it.
+static NODE_INVITATION: CredentialType =
+    CredentialType::new("node invitation", CredentialKind::NodeInvitation, |cx, it| Box::pin(join(cx, it.details())))
+        .probe_only();
+
+fn database() -> Scope {
+    Scope("the database".to_owned())
+}
+
+/// Declares the effects of the recovery commands, which the fault schedule runs.
+pub(in crate::workload) fn observe_recovery(model: &mut Model, moment: Moment<'_>, observation: &Observation<'_>) {
+    let is_alone = || model.nodes[moment.node].view.as_ref().is_some_and(|view| view.pinned.is_empty());
+    match observation {
+        Observation::Recovery(RecoveryStep::Accepting | RecoveryStep::AcceptingClock) => {}
+        Observation::Recovery(RecoveryStep::Restored) if is_alone() => {}
+        Observation::Noted(
+            Fact::Changed { request: "accept_database", .. } | Fact::PutBack { is_alone: true, .. },
+        ) => {
+            return model.confirm_command(moment);
+        }
+        _ => return,
+    }
+    model.begin_command("the operator recovers the node", moment, [cluster(), database()]);
+}
+
+async fn end_everything(cx: &Client) -> Outcome {
+    let admin = cx.admin().await?;
+    admin.request().revokes([cluster()]).send(admin.change(EndEverything, api("DELETE sessions", Value::Null))).await
+}
+
+/// A rotation revokes nothing.
+async fn rotate_key(cx: &Client) -> Outcome {
+    let (admin, key) = (cx.admin().await?, cx.snapshot().crypto.bytes::<32>());
+    if cx.once_in(2) {
+        return admin.request().send(admin.change(RotateSigningKey, api("POST keys/rotate", Value::Null))).await;
+    }
+    let route = api("PUT keys/wrapping", json!({ "key": base64url(*key) }));
+    admin.request().send(admin.change(SetWrappingKey { key }, route)).await
+}
+
+async fn withdraw_key(cx: &Client) -> Outcome {
+    let (admin, kid) = (cx.admin().await?, kid_of(&cx.any_of(&ACCESS_TOKEN)?.secret));
+    let route = api(format!("DELETE keys/{kid}"), Value::Null).or_page(format!("advanced/keys/{kid}/withdraw"));
+    let request = admin.request().revokes([signing_key(&kid)]).may_revoke([signing_key("any")]);
+    request.send(admin.change(WithdrawSigningKey { kid }, route)).await
+}
+
+async fn invite_node(cx: &Client) -> Outcome {
+    let admin = cx.admin().await?;
+    let invitation =
+        match admin.request().send(admin.call(|_| Invite, api("POST members/invite", Value::Null))).await? {
+            Response::Core(invitation) => Some(invitation),
+            Response::Http(created) => {
+                read_invitation(&text_in(&created, "invitation")?).map(|(_, invitation)| invitation)
+            }
+        };
+    let invitation = invitation.ok_or_else(|| Stop::Malformed("the invitation cannot be read".into()))?;
+    let credential = NODE_INVITATION.of("", invitation.id(&cx.snapshot().crypto)).with((invitation, cx.node));
+    // An invitation from an older member does not depend on its creator.
+    if !cx.has_older_member() {
+        cx.issue(credential.ends_with([database()]).ends_with(admin.delegation()).lasts(HOUR_S));
+    }
+    Ok(())
+}
+
+async fn join(cx: &Client, (invitation, inviter): &(Invitation, usize)) -> Outcome {
+    if *inviter != cx.node {
+        return Err(Stop::Inconclusive("another node created the invitation".into()));
+    }
+    let node = cx.snapshot();
+    let (key, newcomer) = (invitation.key(&node.crypto), IdentityKeys::generate(&node.crypto));
+    let mut node = testkit::peer(&newcomer, &testkit::config(&node.view.config.cluster, "newcomer", "https"));
+    node.terms.inviter = Some(invitation.fingerprint);
+    let (by_invitation, by_newcomer) = (key.sign(&joining(&node)), newcomer.signer().sign(&joining(&node)));
+    cx.decide(Join { node, invitation: key.public(), by_invitation, by_newcomer }).await
+}
+
+async fn revoke_invitation(cx: &Client) -> Outcome {
+    let (admin, invitation) = (cx.admin().await?, cx.any_of(&NODE_INVITATION)?);
+    let (id, request) = (invitation.secret.clone(), admin.request().revokes([invitation.scope()]));
+    let route = api(format!("DELETE members/invitations/{id}"), Value::Null);
+    request.send(admin.change(RevokeNodeInvitation { id }, route)).await
+}

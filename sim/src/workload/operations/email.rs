@@ -1,0 +1,132 @@
+//! Email addresses, the links that are sent to them, and a mail server that fails.
+
+use symbolon_core::admin::EditUser;
+use symbolon_core::login::{ConfirmEmailChange, ForgotPassword, ReadEmailLink, RequestEmailChange};
+
+use super::links::LINK;
+use super::*;
+
+/// How long the mail server defers messages, and the time until a node has tried each of them again.
+const OUTAGE_MS: u64 = 12_000;
+const RETRY_MS: u64 = 61_000;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("set-address", 1, "CALLER sets USER's email address", |cx| Box::pin(set_address(cx)))
+        .users(LOCAL_USERS),
+    operation("change-address", 2, "USER requests a new email address", |cx| Box::pin(request_change(cx)))
+        .routine()
+        .users(LOCAL_USERS),
+    operation("confirm-address", 1, "a user confirms an email address", |cx| Box::pin(confirm(cx)))
+        .after(&["change-address"]),
+    operation("forget-password", 2, "USER requests a reset link", |cx| Box::pin(forget_password(cx)))
+        .routine()
+        .users(LOCAL_USERS),
+    Operation {
+        duration_ms: OUTAGE_MS + RETRY_MS,
+        ..operation("mail-outage", 2, "the mail server defers messages", |cx| Box::pin(outage(cx))).over_http()
+    },
+];
+
+static CONFIRMATION: CredentialType =
+    CredentialType::new("confirmation link", CredentialKind::EmailLink, |cx, it| {
+        Box::pin(async {
+            match cx.is_http() {
+                true => cx.send(get(&format!("/ui/confirm-email/{}", it.secret))).await.map(drop),
+                false => cx.decide(ReadEmailLink { link: it.secret.clone().into() }).await.map(drop),
+            }
+        })
+    });
+
+/// The link below `path` in a message that arrives now for an address with this prefix.
+async fn mailed_link(cx: &Client, to: &str, path: &str) -> Outcome<String> {
+    cx.gateway().sleep(50).await;
+    let mails = cx.gateway().outside(cx.node).take_mails();
+    let mut words = mails.iter().filter(|mail| mail.to.starts_with(to)).flat_map(|mail| mail.text.split_whitespace());
+    words
+        .rfind(|word| word.contains(path))
+        .map(str::to_owned)
+        .ok_or_else(|| Stop::Inconclusive("no email arrives".into()))
+}
+
+fn new_address(cx: &Client) -> String {
+    format!("{}@mail{}.example", cx.user, cx.serial())
+}
+
+async fn set_address(cx: &Client) -> Outcome {
+    let (admin, user) = (cx.admin().await?, cx.user);
+    let profile = json!({ "email": new_address(cx), "email_verified": true });
+    let route = api(format!("PATCH users/{user}"), profile.clone());
+    admin
+        .request()
+        .replaces([address(user)])
+        .send(admin.change(EditUser { name: user.into(), profile, password: None }, route))
+        .await
+}
+
+async fn request_change(cx: &Client) -> Outcome {
+    let (session, email) = (cx.session_of(cx.user).await?, new_address(cx));
+    let send = async {
+        if cx.is_http() {
+            cx.browse(&session, post_form("/ui/account/email", &[("email", &email)])).await?;
+            return mailed_link(cx, &email, "/ui/confirm-email/").await;
+        }
+        Ok(cx
+            .decide(RequestEmailChange { session: cx.open(&session).await?, address: email })
+            .await?
+            .link
+            .address
+            .to_string())
+    };
+    let pending = Scope(format!("the requested address of {}", cx.user));
+    let url = cx.with(&session).replaces([pending.clone()]).send(send).await?;
+    cx.issue(
+        CONFIRMATION.of(cx.user, last_segment(&url)).of_sign_in().ends_with([pending, address(cx.user)]).lasts(DAY_S),
+    );
+    Ok(())
+}
+
+async fn confirm(cx: &Client) -> Outcome {
+    let link = cx.any_of(&CONFIRMATION)?;
+    let send = async {
+        if !cx.is_http() {
+            return cx
+                .decide(ConfirmEmailChange { link: link.secret.clone().into(), user: link.user.into() })
+                .await
+                .map(drop);
+        }
+        let page = cx.send(get(&format!("/ui/confirm-email/{}", link.secret))).await?;
+        cx.send(page.form("/ui/confirm-email")?.submit("/ui/confirm-email", &[])).await.map(drop)
+    };
+    cx.with(&link).replaces([address(link.user)]).send(send).await
+}
+
+async fn forget_password(cx: &Client) -> Outcome {
+    let user = cx.user;
+    let send = async {
+        if cx.is_http() {
+            cx.gateway().outside(cx.node).take_mails();
+            cx.send(post_form("/ui/forgot-password", &[("username", user)])).await?;
+            return mailed_link(cx, &format!("{user}@"), "/ui/link/").await;
+        }
+        let mailed = cx.ask(ForgotPassword { typed: user.into() }).await?;
+        mailed.map(|mailed| mailed.link.address.to_string()).ok_or_else(|| Stop::Refused("no email is sent".into()))
+    };
+    let url = cx.request().needs(is_active(user) & !is_member(user, ADMINS)).send(send).await?;
+    let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with([address(user)]);
+    cx.issue(link.needs(!is_member(user, ADMINS)).lasts(DAY_S));
+    Ok(())
+}
+
+/// The queue is in memory, and this operation ends with it when the node stops.
+async fn outage(cx: &Client) -> Outcome {
+    let server = cx.gateway().outside(cx.node);
+    if server.set_mail_outage(true) {
+        return Err(Stop::Skipped("the mail server is already failing".into()));
+    }
+    cx.gateway().sleep(OUTAGE_MS).await;
+    server.set_mail_outage(false);
+    let deferred = server.deferred_mails();
+    cx.gateway().sleep(RETRY_MS).await;
+    let is_waiting = server.deferred_mails().iter().any(|attempt| deferred.contains(attempt));
+    verify(!is_waiting, "an email is not sent again a minute after a temporary failure")
+}

@@ -1,0 +1,157 @@
+//! Second factors, passkeys, trusted browsers, and the policy that requires two factors.
+
+use data_encoding::BASE32_NOPAD;
+use symbolon_core::admin::{ResetFactors, SetPolicies};
+use symbolon_core::login::*;
+
+use super::sessions::Browser;
+use super::*;
+use crate::scripts::keys::Key;
+use crate::scripts::passkeys::Ceremony;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("add-authenticator", 2, "USER sets up an authenticator app", |cx| Box::pin(add_authenticator(cx)))
+        .users(USERS),
+    operation("use-passkey", 2, "USER adds or uses a passkey", |cx| Box::pin(use_passkey(cx))).users(LOCAL_USERS),
+    operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset(cx)))
+        .after(&["add-authenticator"])
+        .users(USERS),
+    operation("set-policy", 1, "CALLER changes the two-factor policy of staff", |cx| Box::pin(set_policy(cx))),
+];
+
+static TICKET: CredentialType = CredentialType::new("unfinished sign-in", CredentialKind::SignInTicket, |cx, it| {
+    Box::pin(async { cx.decide(ReadTicket { ticket: it.secret.clone().into() }).await.map(drop) })
+})
+.probe_only();
+
+pub(super) static TRUSTED_BROWSER: CredentialType =
+    CredentialType::new("trusted browser", CredentialKind::TrustedBrowser, |cx, it| {
+        Box::pin(prove(cx, it.user, FactorProof::TrustedBrowser(it.secret.clone().into())))
+    })
+    .probe_only();
+
+static RECOVERY_CODE: CredentialType = CredentialType::secret("recovery code", |cx, it| {
+    Box::pin(prove(cx, it.user, FactorProof::Code(it.secret.clone().into())))
+})
+.probe_only();
+
+static PASSKEY: CredentialType =
+    CredentialType::secret("passkey", |cx, it| Box::pin(async { touch(cx, it).await.map(drop) })).probe_only();
+
+async fn prove(cx: &Client, user: &str, proof: FactorProof) -> Outcome {
+    let demand = DemandSecondFactor { session: cx.assume_session(user)?.session, is_permitted: false };
+    cx.decide(ShowSecondFactor { ticket: cx.decide(demand).await?.0, proof }).await.map(drop)
+}
+
+/// Completes a sign-in with a recovery code, since an authenticator app has only one code for every 30 seconds.
+pub(super) async fn second_step(cx: &Client, user: &'static str, ticket: &str) -> Outcome<Arc<Credential>> {
+    let ticket = cx.issue(TICKET.of(user, ticket).of_sign_in().needs(UNKNOWN).lasts(15 * MINUTE_S));
+    let (code, trusts) = (cx.usable(&RECOVERY_CODE, user)?, !cx.once_in(3));
+    let send = async {
+        if cx.is_http() {
+            let form = post_form(
+                "/ui/sign-in/second",
+                &[("code", &*code.secret), ("trust", "on")][..1 + usize::from(trusts)],
+            );
+            let page =
+                cx.send(HttpRequest { cookie: Some(format!("symbolon_ticket={}", ticket.secret)), ..form }).await?;
+            let session = page.cookie("symbolon_session").ok_or_else(|| Stop::Inconclusive(page.outline()))?;
+            return Ok((session, page.cookie("symbolon_trusted")));
+        }
+        let proof = FactorProof::Code(code.secret.clone().into());
+        let session = cx.decide(ShowSecondFactor { ticket: ticket.secret.clone().into(), proof }).await?.cookie;
+        let trusted = cx.ask(TrustBrowser { user: user.into() }).await?.filter(|_| trusts);
+        Ok((session.to_string(), trusted.as_deref().cloned()))
+    };
+    cx.spend(&code);
+    let (cookie, trusted) = cx.with(&code).revokes([code.scope()]).send(send).await?;
+    if let Some(trusted) = trusted {
+        cx.issue(TRUSTED_BROWSER.of(user, trusted).of_sign_in().needs(has_factor(user) | UNKNOWN).lasts(30 * DAY_S));
+    }
+    Ok(cx.issue_session(user, &cookie, &Browser::default(), true))
+}
+
+async fn add_authenticator(cx: &Client) -> Outcome {
+    let (user, session) = (cx.user, cx.session_of(cx.user).await?);
+    let code = |secret: &str| {
+        BASE32_NOPAD.decode(secret.replace(' ', "").as_bytes()).map(|key| totp::code(&key, cx.now().wall))
+    };
+    let send = async {
+        if cx.is_http() {
+            let (page, action) = (
+                cx.browse(&session, post_form("/ui/account/authenticator", &[])).await?,
+                "/ui/account/authenticator/confirm",
+            );
+            let form = page.form(action)?.submit(action, &[("code", &code(&page.between("<code>", "</code>")?)?)]);
+            let codes = cx.browse(&session, form).await?.between("<pre id=\"codes\">", "</pre>").unwrap_or_default();
+            return Ok(codes.lines().map(|code| code.to_owned().into()).collect());
+        }
+        let session = cx.open(&session).await?;
+        let started = cx.decide(SetUpAuthenticator { session: session.clone() }).await?;
+        cx.decide(NewAuthenticator { session, code: code(&started.secret)?, hidden: started.hidden }).await
+    };
+    // A first factor does not end the links that the user created.
+    let links = (cx.expects(has_factor(user)) != Some(false)).then(|| created_links(user));
+    let request = cx.with(&session).sets(has_factor(user), true).revokes([sessions(user)]).may_revoke(links);
+    for code in request.may_revoke([recovery_codes(user)]).send(send).await?.iter().take(6) {
+        let scopes = [identity(user), factors(user), recovery_codes(user)];
+        cx.issue(RECOVERY_CODE.of(user, code.as_str()).ends_with(scopes).needs(is_active(user)));
+    }
+    Ok(())
+}
+
+fn recovery_codes(user: &str) -> Scope {
+    Scope(format!("the recovery codes of {user}"))
+}
+
+async fn touch(cx: &Client, passkey: &Credential) -> Outcome<LoggedIn> {
+    let options = cx.decide(AskForPasskey { browser: "browser".to_owned().into() }).await?;
+    cx.decide(Ceremony::new(*passkey.details(), &options, "browser").log_in()).await
+}
+
+async fn use_passkey(cx: &Client) -> Outcome {
+    if let Ok(passkey) = cx.usable(&PASSKEY, cx.user) {
+        let logged_in = cx.with(&passkey).send(touch(cx, &passkey)).await?;
+        cx.issue_session(cx.user, &logged_in.cookie, &Browser::default(), true);
+        return Ok(());
+    }
+    let (session, key) = (cx.session_of(cx.user).await?, Key(cx.serial() as usize));
+    let send = async {
+        let session = cx.open(&session).await?;
+        let options = cx.decide(NewPasskey { session: session.clone() }).await?;
+        let answer = Ceremony::new(key, &options, "").registration().answer();
+        cx.decide(AddPasskey { session, name: String::new(), answer }).await
+    };
+    cx.with(&session).send(send).await?;
+    cx.issue(
+        PASSKEY.of(cx.user, "").with(key).ends_with([identity(cx.user), factors(cx.user)]).needs(is_active(cx.user)),
+    );
+    Ok(())
+}
+
+async fn reset(cx: &Client) -> Outcome {
+    let (admin, user) = (cx.admin().await?, cx.user);
+    let route = api(format!("DELETE users/{user}/factors"), Value::Null).or_page(format!("people/{user}/factors"));
+    // An older member's reset does not cover concurrent changes of the factors.
+    let request = admin.request().revokes(signed_out(user));
+    let request = match cx.has_older_member() {
+        true => request.sets(has_factor(user), None).may_revoke([factors(user)]),
+        false => request.sets(has_factor(user), false).revokes([factors(user)]),
+    };
+    request.send(admin.change(ResetFactors { name: user.into() }, route)).await
+}
+
+async fn set_policy(cx: &Client) -> Outcome {
+    let is_on = cx.toggled(staff_policy());
+    let values = json!({ "two_factor_groups": Vec::from_iter(is_on.then_some(STAFF)) });
+    save_policies(&cx.admin().await?, values, staff_policy(), is_on).await
+}
+
+pub(super) async fn save_policies(admin: &admin::Admin<'_>, values: Value, fact: Condition, is_on: bool) -> Outcome {
+    let route = api("PATCH settings/policies", json!({ "values": values }));
+    admin
+        .request()
+        .sets(fact, is_on)
+        .send(admin.change(SetPolicies { values, replaces: false, author: None }, route))
+        .await
+}

@@ -1,0 +1,71 @@
+//! Administrators create and revoke reusable invitations, and visitors use them.
+
+use std::time::Duration;
+
+use symbolon_core::admin::{CreateInvitation, ReadInvitation, RevokeInvitation, UseInvitation};
+
+use super::admin::Response;
+use super::*;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("add-invitation", 3, "CALLER creates an invitation", |cx| Box::pin(create(cx))).routine(),
+    operation("revoke-invitation", 1, "CALLER revokes an invitation", |cx| Box::pin(revoke(cx)))
+        .after(&["add-invitation"]),
+    operation("use-invitation", 1, "a visitor joins as USER", |cx| Box::pin(join(cx)))
+        .after(&["add-invitation", "delete-user"])
+        .users(&["jan", "jana"]),
+];
+
+/// Its details are its ID.
+static INVITATION: CredentialType = CredentialType::new("invitation", CredentialKind::UserInvitation, |cx, it| {
+    Box::pin(async {
+        match cx.is_http() {
+            true => cx.send(get(&format!("/ui/join/{}", it.secret))).await.map(drop),
+            false => cx.decide(ReadInvitation { secret: it.secret.clone().into() }).await,
+        }
+    })
+});
+
+async fn create(cx: &Client) -> Outcome {
+    let (admin, lifetime) = (cx.admin().await?, Duration::from_secs(cx.one_of(&[1, 28, 28]) * DAY_S));
+    let question =
+        |creator| CreateInvitation { description: String::new(), lifetime, max_uses: 1, groups: [].into(), creator };
+    let route = api("POST invitations", json!({ "expires_in_s": lifetime.as_secs(), "max_uses": 1 }));
+    let (id, url) = match admin.request().send(admin.call(question, route)).await? {
+        Response::Core(created) => (created.id, created.link.to_string()),
+        Response::Http(created) => (text_in(&created, "id")?, text_in(&created, "link")?),
+    };
+    let invitation =
+        INVITATION.of("", last_segment(&url)).with(id).ends_with([cluster()]).ends_with(admin.authorship());
+    cx.issue(invitation.needs(admin.is_permitted(false.into())).lasts(lifetime.as_secs()));
+    Ok(())
+}
+
+async fn revoke(cx: &Client) -> Outcome {
+    let (admin, invitation) = (cx.admin().await?, cx.any_of(&INVITATION)?);
+    let id: &String = invitation.details();
+    let route = api(format!("DELETE invitations/{id}"), Value::Null).or_page(format!("invitations/{id}/revoke"));
+    admin.request().revokes([invitation.scope()]).send(admin.change(RevokeInvitation { id: id.clone() }, route)).await
+}
+
+async fn join(cx: &Client) -> Outcome {
+    let (user, invitation, password) = (cx.user, cx.any_of(&INVITATION)?, cx.new_password());
+    let send = async {
+        if cx.is_http() {
+            let fields = [("username", user), ("name", user), ("password", &password)];
+            return cx.send(post_form(&format!("/ui/join/{}", invitation.secret), &fields)).await.map(drop);
+        }
+        let (secret, password) = (invitation.secret.clone().into(), password.clone().into());
+        cx.decide(UseInvitation { secret, username: user.into(), name: user.into(), email: String::new(), password })
+            .await
+            .map(drop)
+    };
+    cx.with(&invitation)
+        .needs(!exists(user))
+        .creates_user(user, &[])
+        .revokes([invitation.scope()])
+        .send(send)
+        .await?;
+    cx.issue_password(user, &password);
+    Ok(())
+}

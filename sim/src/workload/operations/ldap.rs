@@ -1,0 +1,117 @@
+//! An LDAP app checks passwords and lists users, and keeps its connections open.
+
+use ldap3_proto::proto::*;
+use symbolon_core::apps::ldap::{Bind, Binding, ConfirmBind, Dn};
+
+use super::app_passwords::APP_PASSWORD;
+use super::sessions::PASSWORD;
+use super::*;
+use crate::scripts::http::ldap::{self, send_once, user_dn};
+use crate::worlds::turmoil_mode::LdapConnection;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("ldap-bind", 3, "USER binds to APP over LDAP", |cx| Box::pin(connect(cx)))
+        .routine()
+        .users(USERS)
+        .apps(&[MAIL]),
+    operation("ldap-search", 3, "APP lists its users over LDAP", |cx| Box::pin(list_users(cx)))
+        .routine()
+        .apps(&[MAIL])
+        .over_http(),
+];
+
+/// Filters that match every user.
+const FILTERS: [&str; 6] = [
+    "(objectClass=inetOrgPerson)",
+    "(uid=*)",
+    "(&(objectClass=person)(!(uid=unknown)))",
+    "(|(uid=j*n*)(uid=*t)(uid=DESK)(uid=e*)(mail=*@example.org))",
+    "(|(uid=jan)(uid=jana)(uid=root)(uid=desk)(uid=guest)(uid=employee)(mail=jan@example.org))",
+    "(|(memberOf=\"cn=staff,ou=groups,dc=mail,dc=symbolon\")(!(memberOf=\"cn=staff,ou=groups,dc=mail,dc=symbolon\")))",
+];
+
+static CONNECTION: CredentialType =
+    CredentialType::new("LDAP connection", CredentialKind::LdapBinding, |cx, it| Box::pin(reuse(cx, it.details())));
+
+pub(super) enum Bound {
+    Core(Binding),
+    /// A socket, and its node.
+    Socket(LdapConnection, usize),
+}
+
+/// Sends a request, and returns the DNs in its response.
+async fn send(connection: &LdapConnection, request: LdapMsg) -> Outcome<Vec<String>> {
+    let (code, dns, _) =
+        send_once(connection, request).await.map_err(|error| Stop::Inconclusive(error.to_string()))?;
+    match code {
+        LdapResultCode::Success => Ok(dns),
+        LdapResultCode::Unavailable => Err(Stop::Unavailable("LDAP result 52".into())),
+        LdapResultCode::Busy | LdapResultCode::UnwillingToPerform => Err(Stop::Inconclusive(format!("{code:?}"))),
+        _ => Err(Stop::Refused(format!("{code:?}"))),
+    }
+}
+
+fn search(filter: &str, attributes: &[&str]) -> Outcome<LdapMsg> {
+    let request = LdapSearchRequest {
+        base: format!("dc={MAIL},dc=symbolon"),
+        scope: LdapSearchScope::Subtree,
+        aliases: LdapDerefAliases::Never,
+        sizelimit: 0,
+        timelimit: 0,
+        typesonly: false,
+        filter: ldap3_proto::parse_ldap_filter_str(filter)?,
+        attrs: attributes.iter().map(|name| (*name).to_owned()).collect(),
+    };
+    Ok(LdapMsg { msgid: 2, op: LdapOp::SearchRequest(request), ctrl: Vec::new() })
+}
+
+pub(super) async fn bind(cx: &Client, credential: &Credential) -> Outcome<Bound> {
+    let dn = user_dn(MAIL, credential.user);
+    if cx.is_http() {
+        let connection = cx.gateway().connect_ldap(cx.node);
+        return send(&connection, ldap::bind(dn, &credential.secret))
+            .await
+            .map(|_| Bound::Socket(connection, cx.node));
+    }
+    let bind = Bind { dn: Dn::parse(&dn).expect("a valid DN"), password: credential.secret.clone().into() };
+    cx.decide(ConfirmBind(cx.decide(bind).await?)).await.map(Bound::Core)
+}
+
+async fn reuse(cx: &Client, bound: &Bound) -> Outcome {
+    match bound {
+        Bound::Core(binding) => binding.recheck(&cx.snapshot().view, cx.now().wall).map(drop).map_err(|it| it.stop()),
+        Bound::Socket(connection, node) if cx.is_http() && *node == cx.node => {
+            refuse_unless(!send(connection, search(FILTERS[0], &[])?).await?.is_empty(), "the user's entry is hidden")
+        }
+        Bound::Socket(..) => Err(Stop::Inconclusive("the connection is to another node".into())),
+    }
+}
+
+async fn connect(cx: &Client) -> Outcome {
+    let user = cx.user;
+    let (credential, condition) = match cx.usable(&APP_PASSWORD, user) {
+        Ok(password) => (password.clone(), Condition::from(password.app == MAIL)),
+        Err(_) => (cx.usable(&PASSWORD, user)?, exists(MAIL) & !has_factor(user) & may_use(user, MAIL, false)),
+    };
+    let bound = cx.with(&credential).needs(condition).send(bind(cx, &credential)).await?;
+    // A connection that was rejected during a suspension stays anonymous.
+    let connection = CONNECTION.of(user, "").with(bound).for_app(MAIL, true).needs(UNKNOWN);
+    cx.issue(connection.ends_with(credential.scopes.clone()));
+    Ok(())
+}
+
+async fn list_users(cx: &Client) -> Outcome {
+    let request = search(cx.one_of(&FILTERS), cx.one_of(&[&[][..], &["*", "+"], &["uid", "memberOf"]]))?;
+    let exchange = async {
+        let connection = cx.gateway().connect_ldap(cx.node);
+        send(&connection, ldap::bind(format!("cn=service,dc={MAIL},dc=symbolon"), apps::SECRET)).await?;
+        send(&connection, request).await
+    };
+    let dns = cx.request().needs(exists(MAIL)).send(exchange).await?;
+    for user in USERS {
+        let (is_listed, is_admitted) =
+            (dns.contains(&user_dn(MAIL, user)), is_active(user) & !is_locked(user) & is_assigned(user, MAIL));
+        cx.implies(is_admitted.is(is_listed), format!("{user} is {}", if is_listed { "listed" } else { "missing" }));
+    }
+    Ok(())
+}

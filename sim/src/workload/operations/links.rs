@@ -1,0 +1,62 @@
+//! Administrators and the help desk create password reset links, and users open them.
+
+use symbolon_core::login::{LinkPurpose, MakeLink, ReadLink, UseLink};
+
+use super::admin::Response;
+use super::*;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("add-link", 4, "CALLER creates a reset link for USER", |cx| Box::pin(create(cx)))
+        .routine()
+        .users(LOCAL_USERS),
+    operation("use-link", 1, "a user sets a password with a link", |cx| Box::pin(set_password(cx)))
+        .after(&["add-link"]),
+];
+
+pub(super) static LINK: CredentialType = CredentialType::new("reset link", CredentialKind::Link, |cx, it| {
+    Box::pin(async {
+        match cx.is_http() {
+            true => cx.send(from_browser(it, get("/ui/link"))).await.map(drop),
+            false => cx.decide(ReadLink { link: it.secret.clone().into(), session: None }).await.map(drop),
+        }
+    })
+});
+
+fn from_browser(link: &Credential, request: HttpRequest) -> HttpRequest {
+    HttpRequest { cookie: Some(format!("symbolon_link={}", link.secret)), ..request }
+}
+
+async fn create(cx: &Client) -> Outcome {
+    let (admin, user) = (cx.admin().await?, cx.user);
+    let question = |maker| MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker };
+    let route = api(format!("POST users/{user}/reset?mail=false"), Value::Null);
+    let url = match admin.request_for(user).needs(is_active(user)).send(admin.call(question, route)).await? {
+        Response::Core(link) => link.map(|link| link.address.to_string()),
+        Response::Http(created) => text_in(&created, "link").ok(),
+    };
+    // The help desk does not see a link that can be emailed.
+    let Some(url) = url else { return Ok(()) };
+    let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with(admin.authorship());
+    cx.issue(link.needs(admin.is_permitted(has_no_role(user))).lasts(DAY_S));
+    Ok(())
+}
+
+async fn set_password(cx: &Client) -> Outcome {
+    let (link, secret) = (cx.any_of(&LINK)?, cx.new_password());
+    let send = async {
+        if !cx.is_http() {
+            let (user, password) = (link.user.into(), secret.clone().into());
+            return cx
+                .decide(UseLink { link: link.secret.clone().into(), user, session: None, password })
+                .await
+                .map(drop);
+        }
+        let page = cx.send(from_browser(&link, get("/ui/link"))).await?;
+        let form = page.form("/ui/link").map_err(|_| Stop::Refused(page.outline()))?;
+        let page = cx.send(from_browser(&link, form.submit("/ui/link", &[("new", &secret)]))).await?;
+        page.cookie("symbolon_session").map(drop).ok_or_else(|| Stop::Inconclusive(page.outline()))
+    };
+    cx.with(&link).needs(!has_factor(link.user)).sets_password(link.user).send(send).await?;
+    cx.issue_password(link.user, &secret);
+    Ok(())
+}

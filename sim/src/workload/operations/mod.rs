@@ -1,0 +1,208 @@
+//! The operations. Each is one request or one flow, and first obtains what it lacks, such as a session.
+
+mod admin;
+mod api_tokens;
+mod app_passwords;
+mod apps;
+mod cluster;
+mod console;
+mod email;
+mod factors;
+mod invitations;
+mod ldap;
+mod links;
+mod oauth;
+mod procedures;
+mod providers;
+mod provisioning;
+mod saml;
+mod sessions;
+mod sites;
+mod users;
+
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use symbolon_core::state::CredentialKind;
+
+use self::admin::api;
+pub(super) use self::cluster::observe_recovery;
+pub(crate) use self::providers::provider_response;
+pub(super) use self::providers::provider_settings;
+use super::client::{Client, Fault, Outcome, Pending, Stop};
+use super::credential::*;
+use super::population::*;
+use super::request::Request;
+use crate::scripts::http::page::Page;
+use crate::scripts::http::{get, post_encoded, post_form, text_in};
+use crate::scripts::{DAY_S, HOUR_S, MINUTE_S};
+use crate::worlds::client::http::HttpRequest;
+
+/// The operations of each file.
+const FEATURES: &[&[Operation]] = &[
+    GENERAL,
+    api_tokens::OPERATIONS,
+    app_passwords::OPERATIONS,
+    apps::OPERATIONS,
+    cluster::OPERATIONS,
+    console::OPERATIONS,
+    email::OPERATIONS,
+    factors::OPERATIONS,
+    invitations::OPERATIONS,
+    ldap::OPERATIONS,
+    links::OPERATIONS,
+    oauth::OPERATIONS,
+    procedures::OPERATIONS,
+    providers::OPERATIONS,
+    provisioning::OPERATIONS,
+    saml::OPERATIONS,
+    sessions::OPERATIONS,
+    sites::OPERATIONS,
+    users::OPERATIONS,
+];
+
+const GENERAL: &[Operation] = &[
+    operation("populate", 0, "the operator creates the missing users and apps", |cx| Box::pin(populate(cx))),
+    operation("present", 0, "USER presents earlier credentials", |cx| Box::pin(present(cx))).users(USERS),
+];
+
+#[derive(Clone, Copy)]
+pub(crate) struct Operation {
+    pub name: &'static str,
+    /// Its relative frequency in generated plans.
+    pub weight: usize,
+    /// `USER`, `APP` and `CALLER` stand for the step's arguments.
+    pub title: &'static str,
+    pub users: &'static [&'static str],
+    pub apps: &'static [&'static str],
+    pub needs_http: bool,
+    /// Whether most seeds enable it, because it obtains or uses credentials and ends none.
+    pub is_routine: bool,
+    /// The operations that usually precede it in a generated plan, so that it has something to work on.
+    pub after: &'static [&'static str],
+    /// How long the plan must continue after the operation begins.
+    pub duration_ms: u64,
+    pub(super) run: fn(&Client) -> Pending<'_>,
+}
+
+const fn operation(
+    name: &'static str,
+    weight: usize,
+    title: &'static str,
+    run: fn(&Client) -> Pending<'_>,
+) -> Operation {
+    Operation {
+        name,
+        weight,
+        title,
+        users: &[],
+        apps: &[],
+        needs_http: false,
+        is_routine: false,
+        after: &[],
+        duration_ms: 0,
+        run,
+    }
+}
+
+impl Operation {
+    pub fn all() -> impl Iterator<Item = &'static Operation> {
+        FEATURES.iter().copied().flatten()
+    }
+
+    pub fn named(name: &str) -> Option<&'static Operation> {
+        Operation::all().find(|operation| operation.name == name)
+    }
+
+    pub fn has_caller(&self) -> bool {
+        self.title.contains("CALLER")
+    }
+
+    const fn users(self, users: &'static [&'static str]) -> Operation {
+        Operation { users, ..self }
+    }
+
+    const fn apps(self, apps: &'static [&'static str]) -> Operation {
+        Operation { apps, ..self }
+    }
+
+    const fn routine(self) -> Operation {
+        Operation { is_routine: true, ..self }
+    }
+
+    const fn after(self, after: &'static [&'static str]) -> Operation {
+        Operation { after, ..self }
+    }
+
+    const fn over_http(self) -> Operation {
+        Operation { needs_http: true, ..self }
+    }
+}
+
+async fn populate(cx: &Client) -> Outcome {
+    let admin = cx.admin().await?;
+    if cx.expects(exists(AUDITOR)) != Some(true) {
+        apps::define_scopes(&admin).await?;
+        for group in [STAFF, HELPERS] {
+            users::add_group(&admin, group).await?;
+        }
+    }
+    if cx.expects(suspends_app_passwords()) != Some(true)
+        && cx.expects(staff_policy()) == Some(false)
+        && !cx.has_older_member()
+    {
+        tolerate(
+            factors::save_policies(&admin, json!({ "suspend_app_passwords": true }), suspends_app_passwords(), true)
+                .await,
+        )?;
+    }
+    for name in [AUDITOR].iter().chain(LOCAL_USERS).chain(APPS) {
+        let outcome = match LOCAL_USERS.contains(name) {
+            _ if cx.expects(exists(name)) == Some(true) => continue,
+            true => users::add(&admin, name).await,
+            false => apps::add(&admin, name).await,
+        };
+        // Some apps are refused while a member runs an older release.
+        tolerate(outcome)?;
+    }
+    Ok(())
+}
+
+async fn present(cx: &Client) -> Outcome {
+    for _ in 0..4 {
+        let credential = cx.any(|it| [cx.user, ""].contains(&it.user) && !it.of.is_probe_only)?;
+        tolerate(cx.present(&credential).await)?;
+    }
+    Ok(())
+}
+
+/// Continues after a refusal. The invariants decide whether it was right.
+fn tolerate<T>(outcome: Outcome<T>) -> Outcome {
+    match outcome {
+        Ok(_) | Err(Stop::Refused(_) | Stop::Inconclusive(_)) => Ok(()),
+        Err(stop) => Err(stop),
+    }
+}
+
+fn refuse_unless(is_accepted: bool, why: impl Into<String>) -> Outcome {
+    if is_accepted { Ok(()) } else { Err(Stop::Refused(why.into())) }
+}
+
+/// Fails the run unless a response has a property that does not depend on the state of the cluster.
+fn verify(is_right: bool, problem: &str) -> Outcome {
+    if is_right { Ok(()) } else { Err(Stop::Malformed(problem.to_owned())) }
+}
+
+/// The value of a parameter in a URL's query, or in a form.
+fn parameter(url: &str, name: &str) -> Option<String> {
+    let pairs: Vec<(String, String)> = serde_urlencoded::from_str(query_of(url)).ok()?;
+    pairs.into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
+}
+
+fn query_of(url: &str) -> &str {
+    url.split_once('?').map_or(url, |(_, query)| query)
+}
+
+fn last_segment(url: &str) -> &str {
+    url.rsplit('/').next().unwrap_or_default()
+}

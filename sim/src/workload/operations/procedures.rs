@@ -1,0 +1,305 @@
+//! Runs the manual's procedures over HTTP and LDAP, on scratch objects. Each is a text file with one command per line.
+//!
+//! | Command | Meaning |
+//! |---|---|
+//! | `METHOD PATH [BODY]` | Sends JSON or a form. The operator signs a relative path, which is below `/api/admin/` |
+//! | `SUBMIT PATH [FIELDS]` | Submits a form of the latest page, with changed fields |
+//! | `UPLOAD PATH FIELD TEXT` | Uploads a file |
+//! | `FOLLOW [TEXT]` | Follows the redirect, or a random link that contains the text |
+//! | `APPLY JSON` | Plans and applies a configuration |
+//! | `LDAP …` | See [`ldap_request`] |
+//! | `as root`, `as visitor` | Switches between the administrator's browser and a second one |
+//! | `header NAME VALUE` | Adds a header to the next request |
+//! | `let NAME FUNCTION ARGUMENT` | Sets `$NAME`; see [`Run::evaluate`]. `$id` is unique, and `$key` is a public JWK |
+//!
+//! A line with `<<a|b>>` runs once for each alternative. Expectations follow a request, each after ` ; `: `fails STATUS`
+//! (first), `has TEXT`, `lacks TEXT`, `shows TEXT`, and `NAME BEFORE...AFTER`, which sets a variable. Faults and other
+//! operations can cause refusals, so a refusal, or a failed `shows`, only ends the procedure. The coverage test
+//! requires each procedure to complete on a healthy cluster.
+
+use std::collections::BTreeMap;
+
+use data_encoding::{BASE32_NOPAD, BASE64};
+use ldap3_proto::proto::*;
+use symbolon_core::login::totp;
+use symbolon_core::testkit::ISSUER;
+
+use super::*;
+use crate::scripts::http::responses;
+use crate::scripts::http::sign_in::credential_json;
+use crate::scripts::keys::{Jwt, Key, base64url};
+use crate::scripts::passkeys::Ceremony;
+use crate::worlds::client::browser::between;
+use crate::worlds::turmoil_mode::LdapConnection;
+
+macro_rules! procedures {
+    ($($name:literal $title:literal,)*) => {
+        pub(super) const OPERATIONS: &[Operation] = &[$(
+            operation($name, 1, $title, |cx| Box::pin(run(cx, include_str!(concat!("procedures/", $name, ".txt")))))
+                .over_http(),
+        )*];
+    };
+}
+
+procedures! {
+    "connect-recipe" "an administrator adds an app from a recipe",
+    "connect-proxy" "an administrator protects a site",
+    "connect-saml" "an administrator connects a SAML app and replaces its certificate",
+    "connect-ldap" "an LDAP app searches and compares entries",
+    "connect-mcp" "an administrator adds an MCP server",
+    "connect-provider" "an administrator connects GitHub, and a user signs in with it",
+    "connect-realm" "an app uses the URLs of a Keycloak realm",
+    "troubleshoot-app" "an administrator finds out why sign-ins fail",
+    "manage-user" "an administrator manages a user and a group in the console",
+    "manage-objects" "a script creates, reads and deletes objects",
+    "manage-settings" "an administrator tests and saves settings",
+    "inspect-cluster" "an administrator reads the status and the audit log",
+    "import-records" "an administrator imports users, groups and apps",
+    "apply-objects" "a pipeline applies and exports a configuration",
+    "send-invalid-input" "a script sends invalid input",
+    "use-account" "a new user sets up an account",
+    "use-factors" "a user sets up, uses and removes second factors",
+    "use-enrollment" "a policy makes new users set up a second factor",
+    "register-app" "an app registers itself, and a script signs a user in",
+    "use-grants" "apps use pushed requests, assertions and token exchange",
+}
+
+const HEADERS: [&str; 3] = ["authorization", "dpop", "accept"];
+
+struct Run<'a> {
+    cx: &'a Client,
+    key: Key,
+    variables: BTreeMap<String, String>,
+    /// The administrator's session, while that browser is in use.
+    session: Option<Arc<Credential>>,
+    cookies: BTreeMap<String, String>,
+    headers: Vec<(&'static str, String)>,
+    page: Option<Page>,
+    ldap: Option<LdapConnection>,
+}
+
+async fn run(cx: &Client, text: &str) -> Outcome {
+    let (key, (session, cookies, headers, page, ldap)) = (Key(cx.serial() as usize), Default::default());
+    let variables = [("id", format!("x{}x", key.0)), ("key", key.jwk().to_string()), ("cose", base64url(key.cose()))];
+    let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();
+    let mut run = Run { cx, key, variables, session, cookies, headers, page, ldap };
+    for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+        let alternatives = between(line, "<<", ">>").unwrap_or_default();
+        for alternative in alternatives.split('|') {
+            let line = line.replace(&format!("<<{alternatives}>>"), alternative).replace("\\n", "\n");
+            let line =
+                run.variables.iter().rfold(line, |line, (name, value)| line.replace(&format!("${name}"), value));
+            Box::pin(run.line(&line)).await.map_err(|stop| match stop {
+                Stop::Malformed(why) => Stop::Malformed(format!("line {number}: {why}")),
+                Stop::Refused(why) => Stop::Refused(format!("line {number}: {why}")),
+                other => other,
+            })?;
+        }
+    }
+    Ok(())
+}
+
+fn word(text: &str) -> (&str, &str) {
+    text.split_once(' ').unwrap_or((text, ""))
+}
+
+fn required<T>(value: Option<T>, what: &str) -> Outcome<T> {
+    value.ok_or_else(|| Stop::Refused(format!("{what} is missing")))
+}
+
+impl Run<'_> {
+    async fn line(&mut self, line: &str) -> Outcome {
+        let mut parts = line.split(" ; ").map(word).peekable();
+        let (command, rest) = parts.next().unwrap_or_default();
+        let (name, value) = word(rest);
+        match command {
+            "as" if name == ROOT => self.session = Some(self.cx.session_of(ROOT).await?),
+            "as" => self.session = None,
+            "header" => {
+                self.headers.push((required(HEADERS.into_iter().find(|it| *it == name), name)?, value.into()))
+            }
+            "let" => drop(self.variables.insert(name.into(), self.evaluate(value)?)),
+            _ => {
+                let expected = parts.next_if(|(check, _)| *check == "fails").map(|(_, status)| status);
+                let (failure, text) = self.exchange(command, rest).await?;
+                verify(failure.is_some() || expected.is_none(), "an invalid request succeeds")?;
+                refuse_unless(failure.as_deref() == expected, format!("status {}", failure.unwrap_or_default()))?;
+                parts.try_for_each(|(check, argument)| self.expect(&text, check, argument))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn expect(&mut self, text: &str, check: &str, argument: &str) -> Outcome {
+        match check {
+            "has" => verify(text.contains(argument), &format!("the response lacks {argument}")),
+            "lacks" => verify(!text.contains(argument), &format!("the response contains {argument}")),
+            "shows" => required(text.find(argument), argument).map(drop),
+            name => {
+                let found = argument.split_once("...").and_then(|(before, after)| between(text, before, after));
+                self.variables.insert(name.into(), required(found, argument)?.into());
+                Ok(())
+            }
+        }
+    }
+
+    fn evaluate(&self, expression: &str) -> Outcome<String> {
+        let (cx, (function, argument)) = (self.cx, word(expression));
+        Ok(match function {
+            "any" => cx.one_of(&Vec::from_iter(argument.split('|'))).to_owned(),
+            "base64" => BASE64.encode(argument.as_bytes()),
+            "totp" => {
+                totp::code(&BASE32_NOPAD.decode(argument.replace(' ', "").as_bytes())?, cx.now().wall).to_string()
+            }
+            "proof" => self.key.proof(&cx.snapshot(), argument).signed(),
+            "jwt" => {
+                let claims: BTreeMap<String, Value> = serde_json::from_str(argument)?;
+                let jwt = Jwt { key: self.key, ..Jwt::new(&cx.snapshot(), "", "") };
+                claims.into_iter().fold(jwt, |jwt, (name, value)| jwt.with(&name, value)).signed()
+            }
+            "attestation" | "assertion" => {
+                let ceremony = Ceremony::new(self.key, &json!({ "challenge": argument }), "");
+                let answer = if function == "assertion" { ceremony } else { ceremony.registration() }.answer();
+                credential_json(&answer).to_string()
+            }
+            _ => return Err(Stop::Malformed(format!("unknown function {function}"))),
+        })
+    }
+
+    /// Returns the status if it is an error, and the text of the response, which begins with its redirect.
+    async fn exchange(&mut self, command: &str, rest: &str) -> Outcome<(Option<String>, String)> {
+        let (cx, (path, body), page) = (self.cx, word(rest), required(self.page.as_ref(), "a page"));
+        let fields = Vec::from_iter(body.split('&').filter_map(|field| field.split_once('=')));
+        let request = match command {
+            "LDAP" => {
+                let connection = self.ldap.get_or_insert_with(|| cx.gateway().connect_ldap(cx.node));
+                let text = format!("{:?}", connection.send(ldap_request(rest)?).await.map_err(|_| Stop::Unanswered)?);
+                let code = required(between(&text, "code: ", ","), "a result")?.to_owned();
+                return Ok(((code != "Success").then_some(code), text));
+            }
+            "SUBMIT" => required(page?.form(path).ok(), "the form")?.submit(path, &fields),
+            "FOLLOW" if path.is_empty() => get(required(page?.next(), "a redirect")?.trim_start_matches(ISSUER)),
+            "FOLLOW" => {
+                let links = Vec::from_iter(page?.links().filter(|link| link.starts_with('/') && link.contains(path)));
+                get(required(links.get(cx.below(links.len().max(1))), "the link")?)
+            }
+            "UPLOAD" => {
+                let (name, text) = word(body);
+                let head = format!("Content-Disposition: form-data; name=\"{name}\"; filename=\"upload\"");
+                let body = format!("--part\r\n{head}\r\n\r\n{text}\r\n--part--\r\n").into_bytes();
+                HttpRequest { body: Some(("multipart/form-data; boundary=part", body)), ..post_form(path, &[]) }
+            }
+            "APPLY" => self.plan(rest).await?,
+            _ if body.is_empty() => HttpRequest { method: command.parse()?, ..get(path) },
+            _ if body.starts_with(['{', '[', '<']) => HttpRequest { method: command.parse()?, ..post(path, body) },
+            _ => post_form(path, &fields),
+        };
+        let page = self.send(request).await?;
+        let text = format!("{}& {}", page.next().unwrap_or_default(), page.text);
+        Ok(((page.status >= 400).then(|| page.status.to_string()), text))
+    }
+
+    /// Plans a configuration, and returns the request that applies it.
+    async fn plan(&mut self, configuration: &str) -> Outcome<HttpRequest> {
+        let given: Value = serde_json::from_str(configuration)?;
+        let plan = self.send(post("configuration/plan", configuration)).await?.json().unwrap_or_default();
+        refuse_unless(plan["problems"] == json!([]), "the configuration is refused")?;
+        let steps = Vec::from_iter(plan["steps"].as_array().into_iter().flatten().map(|step| {
+            let removed = json!({ "kind": step["kind"], "name": step["name"] });
+            let object = step["index"].as_u64().map_or(&removed, |index| &given["objects"][index as usize]);
+            json!({ "object": object, "digest": step["digest"] })
+        }));
+        let body = json!({ "name": given["name"], "options": given["options"], "steps": steps });
+        Ok(post("configuration/apply", &body.to_string()))
+    }
+
+    async fn send(&mut self, mut request: HttpRequest) -> Outcome<&Page> {
+        let (cx, mut terms) = (self.cx, self.cx.request());
+        request.headers = std::mem::take(&mut self.headers);
+        request.headers.extend(request.path.starts_with("/ui/").then(|| ("origin", ISSUER.to_owned())));
+        if request.path == "settings/policies" {
+            // Procedures save no other policy.
+            terms = terms.sets(staff_policy(), true);
+        }
+        if !request.path.starts_with('/') {
+            request.path.insert_str(0, "/api/admin/");
+            request.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &request, 0, cx.serial()));
+        } else if let Some(session) = &self.session {
+            request.cookie = Some(format!("symbolon_session={}", session.secret));
+            terms = terms.presenting(session).needs(is_member(ROOT, ADMINS) | is_member(ROOT, HELPERS) & UNKNOWN);
+        } else {
+            let cookies = self.cookies.iter().filter(|(_, value)| !value.is_empty());
+            request.cookie = cookies.map(|(name, value)| format!("{name}={value}")).reduce(|a, b| a + "; " + &b);
+        }
+        // A settings test may wait 10 seconds for a peer, which is longer than the client waits.
+        let form = request.body.as_ref().map(|(_, body)| String::from_utf8_lossy(body)).unwrap_or_default();
+        let is_test = request.path.ends_with("/test") || form.contains("action=test");
+        let timeout = if is_test { Stop::Inconclusive("the test is slow".into()) } else { Stop::Unanswered };
+        self.page = None;
+        let exchange = async {
+            let reply = cx.gateway().send(cx.node, request.clone()).await.map_err(|_| timeout)?;
+            let page = &*self.page.insert(Page::new(&request, reply));
+            responses::check(&request, page, None).map_err(|error| error.context(page.summary()))?;
+            let is_sent_away = ["/ui/sign-in", "/ui/account", "/ui/my-apps"].iter().any(|path| page.leads_to(path));
+            match page.status {
+                503 => Err(Stop::Unavailable(page.outline())),
+                400.. => Err(Stop::Inconclusive(page.outline())),
+                _ => refuse_unless(self.session.is_none() || !is_sent_away, "the console refuses the session"),
+            }
+        };
+        match terms.send(exchange).await {
+            Ok(()) | Err(Stop::Inconclusive(_)) => {}
+            Err(stop) => return Err(stop),
+        }
+        let page = required(self.page.as_ref(), "a page")?;
+        let cookies = page.headers.get_all("set-cookie").iter().filter(|_| self.session.is_none());
+        let cookies = cookies.filter_map(|header| header.to_str().ok()?.split(';').next()?.split_once('='));
+        self.cookies.extend(cookies.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        Ok(page)
+    }
+}
+
+fn post(path: &str, body: &str) -> HttpRequest {
+    let media_type = if body.starts_with('<') { "image/svg+xml" } else { "application/json" };
+    HttpRequest { body: Some((media_type, body.into())), ..post_form(path, &[]) }
+}
+
+/// Parses `bind DN PASSWORD`, `compare DN ATTRIBUTE VALUE`, `delete DN`, `extended OID`, or `base|one|sub DN FILTER`.
+fn ldap_request(text: &str) -> Outcome<LdapMsg> {
+    let (verb, (dn, rest)) = (word(text).0, word(word(text).1));
+    let (dn, (attribute, value)) = (dn.to_owned(), word(rest));
+    let op = match verb {
+        "bind" => return Ok(crate::scripts::http::ldap::bind(dn, rest)),
+        "compare" => LdapOp::CompareRequest(LdapCompareRequest { dn, atype: attribute.into(), val: value.into() }),
+        "delete" => LdapOp::DelRequest(dn),
+        "extended" => LdapOp::ExtendedRequest(LdapExtendedRequest { name: dn, value: None }),
+        _ => LdapOp::SearchRequest(LdapSearchRequest {
+            base: dn,
+            scope: match verb {
+                "base" => LdapSearchScope::Base,
+                "one" => LdapSearchScope::OneLevel,
+                _ => LdapSearchScope::Subtree,
+            },
+            aliases: LdapDerefAliases::Never,
+            sizelimit: 0,
+            timelimit: 0,
+            typesonly: false,
+            filter: ldap3_proto::parse_ldap_filter_str(rest)?,
+            attrs: vec!["*".into(), "+".into()],
+        }),
+    };
+    Ok(LdapMsg { msgid: 2, op, ctrl: Vec::new() })
+}
+
+/// The response of the GitHub server `https://NAME.github.example`, whose only user is NAME.
+pub(super) fn github_response(url: &str) -> Option<Value> {
+    let (user, path) = url.strip_prefix("https://")?.split_once(".github.example/")?;
+    Some(match last_segment(path.split('?').next()?) {
+        "access_token" => json!({ "access_token": "opaque", "token_type": "bearer" }),
+        "user" => json!({ "id": 7, "login": user, "name": "Mona" }),
+        "emails" => json!([{ "email": format!("{user}@github.example"), "primary": true, "verified": true }]),
+        "orgs" => json!([{ "login": "acme" }]),
+        "teams" => json!([{ "slug": "ops", "organization": { "login": "acme" } }]),
+        _ => return None,
+    })
+}

@@ -1,0 +1,119 @@
+//! Users sign in through an upstream provider and a directory, which this module simulates. Both sometimes fail.
+
+use symbolon_core::ask::{Call, Inquiry};
+use symbolon_core::config::Upstream;
+use symbolon_core::login::{LogInFromUpstream, Recheck, RecheckUser};
+use symbolon_core::oauth::{ComeBack, Form, LeaveFor};
+
+use super::sessions::{Browser, Progress, enter_password, progress};
+use super::*;
+use crate::scripts::DirectoryState;
+use crate::scripts::keys::{Jwt, OWN};
+use crate::scripts::providers::{DIRECTORY_PASSWORD, settings};
+
+const PROVIDER: &str = "sso";
+const URL: &str = "https://sso.example";
+
+pub(super) const OPERATIONS: &[Operation] =
+    &[operation("recheck", 3, "a recheck finds USER locked, or the directory fails", |cx| Box::pin(recheck(cx)))
+        .after(&["sign-in"])
+        .users(&[EMPLOYEE])];
+
+pub(in crate::workload) fn provider_settings() -> Upstream {
+    settings(PROVIDER)
+}
+
+/// The provider's response to a node, or `None` if it fails. It needs no state, because each code is its ID token.
+pub(crate) fn provider_response(call: &Call) -> Option<Arc<str>> {
+    if let Some(response) = procedures::github_response(&call.address) {
+        return Some(response.to_string().into());
+    }
+    let response = match call.address.strip_prefix(URL)? {
+        "/token" => {
+            json!({ "id_token": parameter(call.form.as_ref()?, "code").filter(|code| code != "fail")?, "access_token": "opaque" })
+        }
+        "/jwks" => OWN.jwks(),
+        _ => json!({
+            "issuer": URL,
+            "authorization_endpoint": format!("{URL}/authorize"),
+            "token_endpoint": format!("{URL}/token"),
+            "jwks_uri": format!("{URL}/jwks"),
+        }),
+    };
+    Some(response.to_string().into())
+}
+
+/// Sign-ins are recorded once a day.
+pub(super) fn has_recent_sign_in() -> Condition {
+    Condition::Recent("the last sign-in at the provider is recent".into(), 29 * DAY_S..30 * DAY_S)
+}
+
+pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser) -> Outcome<Progress> {
+    // The provider authenticates the user, or reuses a session whose age it may omit.
+    let (age_s, fails) = (cx.one_of(&[Some(0), Some(0), Some(0), Some(DAY_S), None]), cx.once_in(10));
+    browser.is_present = age_s == Some(0);
+    let callback = |url: &str| {
+        let mut token =
+            Jwt::new(&cx.snapshot(), URL, GUEST).with("aud", "symbolon").with("nonce", parameter(url, "nonce"));
+        age_s
+            .iter()
+            .for_each(|age_s| token.claims["auth_time"] = json!(cx.now().wall.seconds().saturating_sub(*age_s)));
+        let code = if fails { "fail".into() } else { token.with("preferred_username", GUEST).signed() };
+        format!("code={code}&state={}", parameter(url, "state").unwrap_or_default())
+    };
+    let send = async {
+        if cx.is_http() {
+            let page = cx.send(get(&format!("/ui/upstream/{PROVIDER}"))).await?;
+            let journey = format!("symbolon_journey={}", page.cookie("symbolon_journey").unwrap_or_default());
+            let cookie = Some(Vec::from_iter(browser.cookie().into_iter().chain([journey])).join("; "));
+            let path = format!("/ui/upstream/{PROVIDER}/back?{}", callback(&page.next().unwrap_or_default()));
+            return progress(&cx.send(HttpRequest { cookie, ..get(&path) }).await?);
+        }
+        let left = cx.decide(LeaveFor { upstream: PROVIDER.into(), request: String::new(), ties: None }).await?;
+        let answer = Form::parse(callback(&left.address).as_bytes())?;
+        let returned = cx.ask(ComeBack { upstream: PROVIDER.into(), answer, cookie: Some(left.cookie) }).await?;
+        browser.after(cx, cx.decide(LogInFromUpstream(returned.who.map_err(|fault| fault.stop())?)).await?).await
+    };
+    let request = cx.request().needs(!is_disabled(GUEST) & Condition::from(!fails));
+    request.sets(exists(GUEST), true).sets(has_recent_sign_in(), true).send(send).await
+}
+
+pub(super) async fn sign_in_at_directory(cx: &Client, browser: &Browser) -> Outcome<Progress> {
+    let request =
+        cx.request().needs(!is_disabled(EMPLOYEE)).sets(exists(EMPLOYEE), true).sets(is_locked(EMPLOYEE), false);
+    request
+        .sets(is_member(EMPLOYEE, HELPERS), None)
+        .send(enter_password(cx, EMPLOYEE, DIRECTORY_PASSWORD, browser))
+        .await
+}
+
+/// The directory is in another state for one recheck. An outage or an empty answer must revoke nothing.
+async fn recheck(cx: &Client) -> Outcome {
+    use DirectoryState::*;
+    let (admin, state) = (cx.admin().await?, cx.one_of(&[EmployeeLocked, EmployeeLocked, Unreachable, Empty]));
+    let send = async {
+        if cx.is_http() {
+            let _fault = cx
+                .gateway()
+                .outside(cx.node)
+                .fail_rechecks(state)
+                .ok_or(Stop::Refused("a recheck is running".into()))?;
+            let report = admin.http(api("POST directory/recheck", json!({}))).await?;
+            return Ok(report["revoked"] == 1);
+        }
+        let (view, mut recheck) = (cx.snapshot().view, Recheck::default());
+        while let Some(subjects) = recheck.next_batch(&view) {
+            recheck.receive(&view, cx.now().wall, state.answer_survey(&subjects));
+        }
+        let Some(user) = recheck.finish(0).users.pop() else { return Ok(false) };
+        Ok(cx.ask(RecheckUser { user, answer: state.attest(&Inquiry::Person { subject: EMPLOYEE.into() }) }).await?
+            == symbolon_core::login::Rechecked::Revoked)
+    };
+    if state != EmployeeLocked {
+        // An account that is already known to be locked may be revoked again.
+        let ended = (cx.expects(is_locked(EMPLOYEE)) != Some(false)).then(|| sessions(EMPLOYEE));
+        return cx.request().may_revoke(ended).send(send).await.map(drop);
+    }
+    let request = cx.request().changes(is_locked(EMPLOYEE), true).revokes(signed_out(EMPLOYEE));
+    request.send(async { send.await?.then_some(()).ok_or(Stop::Inconclusive("no user is signed out".into())) }).await
+}

@@ -1,0 +1,133 @@
+//! The users and apps that all operations share, and the manual's vocabulary about them: the scopes of
+//! `docs/concepts/revocation.md`, and the facts that suspend a credential.
+
+use super::credential::{Condition, Credential, Scope, UNKNOWN};
+
+/// One name is a prefix of another, to catch lookups that match by prefix.
+pub(crate) const USERS: &[&str] = &["jan", "jana", ROOT, DESK, GUEST, EMPLOYEE];
+/// The users with a password on the cluster.
+pub(super) const LOCAL_USERS: &[&str] = &["jan", "jana", ROOT, DESK];
+/// Initially the administrator and the help desk member.
+pub(super) const ROOT: &str = "root";
+pub(super) const DESK: &str = "desk";
+/// The users of the upstream provider and of the directory.
+pub(super) const GUEST: &str = "guest";
+pub(super) const EMPLOYEE: &str = "employee";
+
+/// The senders of administrative requests, apart from the operator. The script has an API token of [`ROOT`].
+pub(crate) const CALLERS: &[&str] = &[ROOT, SCRIPT, DESK, "jan"];
+pub(super) const SCRIPT: &str = "script";
+
+pub(crate) const APPS: &[&str] = &[WIKI, PHONE, AGENT, TOOLS, PORTAL, MAIL, PAYROLL];
+/// A confidential client that requires consent, a public client, and the client of the MCP server [`TOOLS`].
+pub(super) const WIKI: &str = "wiki";
+pub(super) const PHONE: &str = "phone";
+pub(super) const AGENT: &str = "agent";
+pub(super) const TOOLS: &str = "tools";
+/// The apps for forward auth, LDAP and SAML.
+pub(super) const PORTAL: &str = "portal";
+pub(super) const MAIL: &str = "mail";
+pub(super) const PAYROLL: &str = "payroll";
+/// The client that introspects all tokens. No operation changes it.
+pub(super) const AUDITOR: &str = "auditor";
+
+pub(super) const STAFF: &str = "staff";
+pub(super) const ADMINS: &str = crate::worlds::ADMINS;
+pub(super) const HELPERS: &str = "helpers";
+
+macro_rules! vocabulary {
+    ($result:ty, $make:path: $($name:ident($($argument:ident),*) $text:literal,)*) => {$(
+        pub(super) fn $name($($argument: &str),*) -> $result {
+            $make(format!($text))
+        }
+    )*};
+}
+
+pub(super) fn cluster() -> Scope {
+    Scope("the cluster".to_owned())
+}
+
+pub(super) fn suspends_app_passwords() -> Condition {
+    Condition::Fact("the suspension of app passwords is on".to_owned())
+}
+
+pub(super) fn staff_policy() -> Condition {
+    Condition::Fact("a second factor is required of staff".to_owned())
+}
+
+vocabulary! { Scope, Scope:
+    identity(user) "what ends only with the deletion of {user}",
+    account(user) "what ends when {user} is disabled",
+    sessions(user) "the sessions of {user}",
+    created_links(user) "the links that {user} created",
+    password(user) "the password of {user}",
+    factors(user) "the factors of {user}",
+    address(user) "the email address of {user}",
+    app_passwords(user) "the app passwords of {user}",
+    membership(user, group) "the membership of {user} in {group}",
+    whole_app(app) "everything for {app}",
+    access(user, app) "the access of {app} to {user}",
+    signing_key(kid) "what the key {kid} signed",
+}
+
+vocabulary! { Condition, Condition::Fact:
+    exists(name) "{name} is registered",
+    is_disabled(user) "{user} is disabled",
+    is_locked(user) "{user} is locked in the directory",
+    has_factor(user) "{user} is using two-factor authentication",
+    is_member(user, group) "{user} is in {group}",
+    is_denied(user, app) "{user} is denied access to {app}",
+    is_restricted(app) "{app} is restricted to staff",
+    wants_factor(app) "a second factor is required for {app}",
+    is_read_only(app) "{app} is limited to the scope read",
+}
+
+/// What signing a user out everywhere revokes.
+pub(super) fn signed_out(user: &str) -> [Scope; 2] {
+    [sessions(user), created_links(user)]
+}
+
+pub(super) fn is_active(user: &str) -> Condition {
+    exists(user) & !is_disabled(user) & (!is_locked(user) | UNKNOWN)
+}
+
+/// Whether a sign-in meets a requirement for two factors. Without a code, it may have come from a trusted browser.
+fn has_two_factors(user: &str, is_mfa: bool) -> Condition {
+    Condition::from(is_mfa) | has_factor(user) & UNKNOWN
+}
+
+pub(super) fn meets_policy(user: &str, is_mfa: bool) -> Condition {
+    !(staff_policy() & is_member(user, STAFF)) | has_two_factors(user, is_mfa)
+}
+
+pub(super) fn is_assigned(user: &str, app: &str) -> Condition {
+    !is_denied(user, app) & (!is_restricted(app) | is_member(user, STAFF))
+}
+
+pub(super) fn may_use(user: &str, app: &str, is_mfa: bool) -> Condition {
+    // A node can validate a token for an app whose profile it has not received.
+    let is_known = exists(app) | UNKNOWN;
+    is_known
+        & is_assigned(user, app)
+        & meets_policy(user, is_mfa)
+        & (!wants_factor(app) | has_two_factors(user, is_mfa))
+}
+
+impl Credential {
+    /// Makes the credential end when its user is signed out everywhere.
+    pub(super) fn of_sign_in(self) -> Credential {
+        let user = self.user;
+        self.ends_with([cluster(), sessions(user)]).needs(is_active(user))
+    }
+
+    /// Also makes it depend on the user's access to an app.
+    pub(super) fn for_app(mut self, app: &'static str, is_mfa: bool) -> Credential {
+        let user = self.user;
+        self.app = app;
+        self.of_sign_in().ends_with([whole_app(app), access(user, app)]).needs(may_use(user, app, is_mfa))
+    }
+}
+
+pub(super) fn has_no_role(user: &str) -> Condition {
+    !is_member(user, ADMINS) & !is_member(user, HELPERS)
+}

@@ -1,0 +1,214 @@
+//! Declares what the manual says about a request, sends it, and records it in the model.
+
+use std::sync::Arc;
+
+use super::client::{Client, Outcome, Stop};
+use super::credential::{Condition, Credential, Scope};
+use super::invariants::{Exchange, Terms};
+use super::knowledge::Received;
+use super::model::{Reach, Standpoint, Status};
+
+pub(super) struct Request<'a> {
+    pub client: &'a Client,
+    terms: Terms,
+    revocations: Vec<(Scope, Reach)>,
+    writes: Vec<(String, Option<bool>)>,
+    /// The revocations are certain only if this is true, because the request may otherwise change nothing.
+    is_change: Condition,
+}
+
+/// A request in progress. The world drops it if the node stops.
+struct InFlight<'a> {
+    request: Request<'a>,
+    event: usize,
+    epoch: u64,
+    at: Standpoint,
+    outcome: Option<Outcome>,
+}
+
+impl Client {
+    /// Begins a request without a credential.
+    pub fn request(&self) -> Request<'_> {
+        let (terms, revocations, writes) = Default::default();
+        Request { client: self, terms, revocations, writes, is_change: true.into() }
+    }
+
+    /// Begins a request that must fail if the credential is invalid.
+    pub fn with(&self, credential: &Arc<Credential>) -> Request<'_> {
+        self.request().presenting(credential)
+    }
+
+    /// Presents a credential in its usual way.
+    pub async fn present(&self, credential: &Arc<Credential>) -> Outcome {
+        self.with(credential).and_nothing_else().send((credential.of.present)(self, credential)).await
+    }
+
+    /// Records a credential that the latest request issued.
+    pub fn issue(&self, mut credential: Credential) -> Arc<Credential> {
+        self.amend(|terms| terms.has_issued = true);
+        let mut model = self.workload.model();
+        (credential.number, credential.event) = (model.credentials.len(), self.event.get());
+        credential.rank = self.below(1 << 30) as u64;
+        credential.scopes.push(credential.scope());
+        credential.of.kind.iter().for_each(|kind| model.tally.add("credential", &format!("{kind:?}")));
+        let credential = Arc::new(credential);
+        model.credentials.push(credential.clone());
+        credential
+    }
+
+    /// States that the latest response is right only if the condition is true. `what` describes the response.
+    pub fn implies(&self, condition: Condition, what: impl Into<String>) {
+        self.amend(|terms| terms.conditions.push((condition, what.into())));
+    }
+
+    /// Withdraws what the latest request declared about a scope, because its response shows that it did not apply.
+    pub fn left_unchanged(&self, scope: &Scope) {
+        if let Some(revocations) = self.workload.model().revocations.get_mut(scope) {
+            revocations.retain(|(event, _)| *event != self.event.get());
+        }
+    }
+
+    fn amend(&self, change: impl FnOnce(&mut Terms)) {
+        let mut model = self.workload.model();
+        let latest = model.unchecked.iter_mut().rfind(|exchange| exchange.event == self.event.get());
+        change(&mut latest.expect("an operation evaluates a response before it waits again").terms);
+    }
+}
+
+impl<'a> Request<'a> {
+    pub fn presenting(mut self, credential: &Arc<Credential>) -> Self {
+        self.terms.credential = Some(credential.clone());
+        self
+    }
+
+    /// The request must fail if this is false.
+    pub fn needs(mut self, condition: Condition) -> Self {
+        self.terms.conditions.push((condition, "the request succeeds".to_owned()));
+        self
+    }
+
+    /// The request must succeed if its credential is valid and its conditions are true.
+    pub fn and_nothing_else(mut self) -> Self {
+        self.terms.is_sufficient = true;
+        self
+    }
+
+    pub fn needs_peers(mut self, needs_peers: bool) -> Self {
+        self.terms.needs_peers = needs_peers;
+        self
+    }
+
+    pub fn counts_as_guess(mut self) -> Self {
+        self.terms.is_guess = true;
+        self
+    }
+
+    /// The response does not show whether the credential was valid. The effects apply only if it was.
+    pub fn hides_refusal(mut self) -> Self {
+        self.terms.hides_refusal = true;
+        self
+    }
+
+    /// Revokes credentials, including those that other nodes issue before they receive the request.
+    pub fn revokes(self, scopes: impl IntoIterator<Item = Scope>) -> Self {
+        self.ends(scopes, Reach::Concurrent)
+    }
+
+    /// Revokes the credentials that the node knows of.
+    pub fn replaces(self, scopes: impl IntoIterator<Item = Scope>) -> Self {
+        self.ends(scopes, Reach::Observed)
+    }
+
+    pub fn may_revoke(self, scopes: impl IntoIterator<Item = Scope>) -> Self {
+        self.ends(scopes, Reach::Uncertain)
+    }
+
+    /// May grant again what the credentials of a scope granted, for those that have no secret of their own.
+    pub fn renews(self, scope: Scope) -> Self {
+        self.ends([scope], Reach::Renewal)
+    }
+
+    fn ends(mut self, scopes: impl IntoIterator<Item = Scope>, reach: Reach) -> Self {
+        self.revocations.extend(scopes.into_iter().map(|scope| (scope, reach)));
+        self
+    }
+
+    pub fn even_if_refused(mut self) -> Self {
+        self.terms.has_effects_if_refused = true;
+        self
+    }
+
+    /// Sets a fact. `None` makes its value unknown.
+    pub fn sets(mut self, fact: Condition, value: impl Into<Option<bool>>) -> Self {
+        let (Condition::Fact(fact) | Condition::Recent(fact, _)) = fact else {
+            unreachable!("only facts can be set")
+        };
+        self.writes.push((fact, value.into()));
+        self
+    }
+
+    /// Like [`Request::sets`], for a request that may revoke nothing if the fact already has this value.
+    pub fn changes(self, fact: Condition, value: bool) -> Self {
+        Request { is_change: fact.clone().is(!value), ..self }.sets(fact, value)
+    }
+
+    pub async fn send<T>(self, exchange: impl Future<Output = Outcome<T>>) -> Outcome<T> {
+        let mut request = self.begin();
+        let outcome = Box::pin(exchange).await;
+        request.outcome = Some(outcome.as_ref().map(drop).map_err(Stop::clone));
+        drop(request);
+        outcome
+    }
+
+    fn begin(self) -> InFlight<'a> {
+        let (client, mut model) = (self.client, self.client.workload.model());
+        let (at, epoch) = (model.standpoint(client.node, client.now()), model.nodes[client.node].epoch);
+        let event = model.begin(client.title.clone(), client.node, client.now());
+        for (scope, reach) in &self.revocations {
+            model.revocations.entry(scope.clone()).or_default().push((event, *reach));
+        }
+        for (fact, value) in &self.writes {
+            model.writes.entry(fact.clone()).or_default().push((event, *value));
+        }
+        InFlight { request: self, event, epoch, at, outcome: None }
+    }
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        let InFlight { request, event, at, .. } = self;
+        let (client, event, mut model) = (request.client, *event, request.client.workload.model());
+        let Some(outcome) = self.outcome.take() else {
+            return model.events[event].abandoned_ms = Some(at.began_ms);
+        };
+        let (now, terms) = (client.now(), std::mem::take(&mut request.terms));
+        model.extend(at, event, now);
+        model.events[event].status = match &outcome {
+            Err(Stop::Unanswered) => {
+                model.events[event].abandoned_ms = Some(now.tick.0);
+                Status::Uncertain
+            }
+            Err(Stop::Refused(_)) if !terms.has_effects_if_refused => Status::NoEffect,
+            _ if !model.end(event, now.tick.0) && outcome.is_err() => Status::NoEffect,
+            Ok(()) if !terms.hides_refusal => Status::Applied,
+            _ => Status::Uncertain,
+        };
+        if model.evaluate(&request.is_change, at) != Some(true) {
+            let own = model.revocations.values_mut().flatten().filter(|(other, _)| *other == event);
+            own.for_each(|(_, reach)| *reach = Reach::Uncertain);
+        }
+        // A credential can pass on its knowledge of revocations that this node lacks.
+        let mut seen = at.received.clone();
+        if let Some(presented) = &terms.credential {
+            let inherited = model.events[presented.event].seen.iter().enumerate();
+            let known = inherited.filter(|(other, received)| **received != Received::No || *other == presented.event);
+            known.for_each(|(other, _)| {
+                seen[other] = if seen[other] == Received::Yes { Received::Yes } else { Received::Maybe }
+            });
+        }
+        (model.events[event].seen, model.events[event].wall_ms.end) = (seen, now.wall.0);
+        let view = (model.nodes[client.node].epoch == self.epoch).then(|| model.view(client.node));
+        model.unchecked.push(Exchange { event, terms, outcome, at: at.clone(), view });
+        client.event.set(event);
+    }
+}

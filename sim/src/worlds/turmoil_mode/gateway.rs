@@ -1,0 +1,241 @@
+//! Runs errands in turmoil mode. The world polls the errand between two steps of time, and the errand reaches the nodes
+//! through a [`Gateway`], whose requests the callers' simulated host sends.
+
+use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use anyhow::{Context as _, Result};
+use symbolon_core::ask::{Actor, Question};
+use symbolon_core::login::operator;
+use symbolon_core::state::View;
+use symbolon_core::time::Now;
+use symbolon_engine::faults::isolate;
+use tokio::sync::oneshot;
+
+use super::desk;
+use super::ldap::LdapConnection;
+use super::outside::Outside;
+use super::place::Place;
+use super::world::TurmoilWorld;
+use crate::plan::Verb;
+use crate::scripts::{self, Browsers};
+use crate::workload::Connection;
+use crate::worlds::client::api::Api;
+use crate::worlds::client::http::{HttpRequest, Reply};
+use crate::worlds::stage::{answers, end};
+use crate::worlds::{Heard, Nodes, Stage};
+
+/// An errand's access to the nodes of the simulation.
+#[derive(Clone)]
+pub struct Gateway(Rc<Shared>);
+
+/// The state of the links between an errand's node and its peers.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum PeerLinks {
+    #[default]
+    Open,
+    /// Messages are delayed until the links open again, so changes on both sides are concurrent.
+    Delayed,
+    Cut,
+}
+
+/// The data that an errand and the world pass to each other.
+struct Shared {
+    places: Vec<Arc<Place>>,
+    apis: Vec<Api>,
+    at_ms: Cell<u64>,
+    jobs: RefCell<Vec<Pin<Box<dyn Future<Output = ()> + Send>>>>,
+    links: Cell<PeerLinks>,
+    awaits_agreement: Cell<bool>,
+}
+
+/// The errand in progress, and the browsers that outlast it.
+#[derive(Default)]
+pub(super) struct Errands {
+    browsers: Rc<RefCell<Browsers>>,
+    running: Vec<RunningErrand>,
+}
+
+struct RunningErrand {
+    node: usize,
+    incarnation: u64,
+    number: u64,
+    gateway: Gateway,
+    /// The link state that the world has applied, and the number of the cut if the links are cut.
+    applied: (PeerLinks, u64),
+    call: Pin<Box<dyn Future<Output = Result<Heard>>>>,
+}
+
+impl Gateway {
+    pub fn nodes(&self) -> usize {
+        self.0.places.len()
+    }
+
+    /// The view from which the node answers callers, while it runs.
+    pub fn view(&self, node: usize) -> Option<Arc<View>> {
+        self.0.places[node].incarnation().handle.as_ref().map(|handle| Arc::clone(&handle.view()))
+    }
+
+    /// The time by the node's clock.
+    pub fn now(&self, node: usize) -> Now {
+        self.0.places[node].clock().now(self.0.at_ms.get())
+    }
+
+    /// The mail and the logout tokens that the node has sent.
+    pub fn outside(&self, node: usize) -> &Outside {
+        &self.0.places[node].outside
+    }
+
+    pub fn links(&self) -> PeerLinks {
+        self.0.links.get()
+    }
+
+    pub fn set_links(&self, links: PeerLinks) {
+        self.0.links.set(links);
+    }
+
+    /// Sends one HTTP request, and adds its outcome to the trace of the run.
+    pub async fn send(&self, node: usize, request: HttpRequest) -> Result<Reply> {
+        let (api, line) = (self.0.apis[node].clone(), format!("{} {}", request.method, request.path));
+        let reply = self.on_desk(async move { api.http().send(&request).await }).await??;
+        let outcome = format!("{line}: {}, {} bytes", reply.status, reply.body.len());
+        self.0.places[node].record.tell(self.0.at_ms.get(), node, outcome.as_bytes());
+        Ok(reply)
+    }
+
+    /// Opens a connection to the node's LDAP port.
+    pub fn connect_ldap(&self, node: usize) -> LdapConnection {
+        let (connection, job) = LdapConnection::new(self.0.places[node].name().into());
+        self.0.jobs.borrow_mut().push(Box::pin(job));
+        connection
+    }
+
+    /// Asks the node's driver directly, for requests that need TLS or another server's HTTP interface.
+    pub async fn ask_driver<Q: Question>(&self, node: usize, question: Q) -> Result<Q::Answer> {
+        let handle = self.0.places[node].incarnation().handle.clone().context("the node is down")?;
+        Ok(self.on_desk(async move { handle.ask(Actor::Operator, question, None).await }).await??.0)
+    }
+
+    /// The `Authorization` header of a request from a command on the node's machine.
+    pub fn sign_as_operator(&self, node: usize, request: &HttpRequest, age_ms: u64) -> String {
+        self.sign_with_nonce(node, request, age_ms, self.0.at_ms.get())
+    }
+
+    pub(crate) fn sign_with_nonce(&self, node: usize, request: &HttpRequest, age_ms: u64, nonce: u64) -> String {
+        let (keys, mut wall) = (self.0.places[node].keys(), self.now(node).wall);
+        wall.0 -= age_ms;
+        let (method, target) = (request.method.as_str(), request.path.as_str());
+        let body = request.body.as_ref().map_or(&[][..], |(_, body)| body);
+        let signed = operator::Request { node: keys.node().0, method, target, body };
+        let nonce = nonce.to_le_bytes();
+        operator::sign(&signed, keys.signer(), wall, std::array::from_fn(|at| nonce[at % nonce.len()]))
+    }
+
+    pub async fn sleep(&self, span_ms: u64) {
+        let end_ms = self.0.at_ms.get() + span_ms;
+        poll_fn(|_| if self.0.at_ms.get() < end_ms { Poll::Pending } else { Poll::Ready(()) }).await;
+    }
+
+    /// Waits until all nodes have the same state and are ready.
+    pub async fn await_agreement(&self) {
+        self.0.awaits_agreement.set(true);
+        poll_fn(|_| if self.0.awaits_agreement.get() { Poll::Pending } else { Poll::Ready(()) }).await;
+    }
+
+    async fn on_desk<T: Send + 'static>(&self, job: impl Future<Output = T> + Send + 'static) -> Result<T> {
+        let (sender, receiver) = oneshot::channel();
+        self.0.jobs.borrow_mut().push(Box::pin(async move { drop(sender.send(job.await)) }));
+        Ok(receiver.await?)
+    }
+}
+
+impl TurmoilWorld {
+    /// Begins a call if it is a script or an operation of the workload. Returns false for other calls.
+    pub(super) fn begin_operation(&mut self, node: usize, number: u64) -> bool {
+        let Some(verb @ (Verb::Errand(_) | Verb::Perform(_))) = self.run.open.get(&number).map(|open| &open.verb)
+        else {
+            return false;
+        };
+        let gateway = Gateway(Rc::new(Shared {
+            places: self.places.clone(),
+            apis: self.places.iter().map(|place| desk::api(place.name())).collect(),
+            at_ms: Cell::new(self.at_ms),
+            jobs: RefCell::default(),
+            links: Cell::default(),
+            awaits_agreement: Cell::new(false),
+        }));
+        let call: Pin<Box<dyn Future<Output = Result<Heard>>>> = match verb.clone() {
+            Verb::Perform(step) => {
+                Box::pin(self.run.names.workload.clone().perform(Connection::Http(gateway.clone()), node, step))
+            }
+            Verb::Errand(errand) => {
+                let transport =
+                    scripts::Transport::over_http(gateway.clone(), node, self.errands.browsers.clone(), &errand);
+                Box::pin(scripts::run(transport, errand, self.run.names.ledger.clone()))
+            }
+            _ => return false,
+        };
+        let (incarnation, applied) = (self.incarnation(node), Default::default());
+        self.errands.running.push(RunningErrand { node, incarnation, number, gateway, applied, call });
+        true
+    }
+
+    /// Lets the errands in progress continue until they wait for a node again.
+    pub(super) fn poll_errands(&mut self) {
+        for mut errand in std::mem::take(&mut self.errands.running) {
+            match self.poll_errand(&mut errand) {
+                Poll::Pending => self.errands.running.push(errand),
+                Poll::Ready(heard) => {
+                    errand.gateway.set_links(PeerLinks::Open);
+                    self.apply_links(&mut errand);
+                    if heard.as_ref().is_err_and(super::answers::is_transport_error) {
+                        self.told(|recorder| recorder.operation_abandoned(errand.number));
+                    }
+                    answers::answered(self, errand.number, heard.map_err(|error| format!("{error:#}")));
+                }
+            }
+        }
+    }
+
+    fn poll_errand(&mut self, errand: &mut RunningErrand) -> Poll<Result<Heard>> {
+        if !self.runs(errand.node) || self.incarnation(errand.node) != errand.incarnation {
+            return Poll::Ready(Err(anyhow::anyhow!("the node stopped during the operation")));
+        }
+        let shared = errand.gateway.0.clone();
+        shared.at_ms.set(self.at_ms);
+        if shared.awaits_agreement.get() {
+            let mut views = (0..self.places.len()).filter_map(|node| self.view(node));
+            if !(end::agree(self) && views.all(|view| view.is_caught_up)) {
+                return Poll::Pending;
+            }
+            shared.awaits_agreement.set(false);
+        }
+        let heard = errand.call.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        self.apply_links(errand);
+        shared.jobs.take().into_iter().for_each(|job| self.desk.begin(job));
+        heard
+    }
+
+    fn apply_links(&mut self, errand: &mut RunningErrand) {
+        let ((applied, mut cut), wanted) = (errand.applied, errand.gateway.links());
+        if applied == wanted {
+            return;
+        }
+        let links = isolate(errand.node, self.places.len());
+        match applied {
+            PeerLinks::Open => {}
+            PeerLinks::Delayed => self.unclog(&links),
+            PeerLinks::Cut => self.mend(&links, cut),
+        }
+        match wanted {
+            PeerLinks::Open => {}
+            PeerLinks::Delayed => self.clog(&links),
+            PeerLinks::Cut => cut = self.sever(&links),
+        }
+        errand.applied = (wanted, cut);
+    }
+}

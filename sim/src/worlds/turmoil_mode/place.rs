@@ -1,0 +1,140 @@
+//! One node as turmoil mode sees it: its identity, disk, clock and incarnation. The simulated ports of the node
+//! share it. It does nothing by itself.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use symbolon_core::config::Config;
+use symbolon_core::crypto::Crypto;
+use symbolon_core::replica::IdentityKeys;
+use symbolon_core::state::View;
+use symbolon_core::time::Wall;
+use symbolon_engine::Reseed;
+use symbolon_server::cluster::link::Links;
+use symbolon_server::runtime::handle::Handle;
+use symbolon_server::runtime::node::NodeError;
+use tokio::sync::watch;
+
+use super::crypto;
+use super::disk::TurmoilDisk;
+use super::drawn::Drawn;
+use super::keyring::Keyring;
+use super::outside::Outside;
+use super::record::Record;
+use super::sessions::{self, Register};
+use super::sqlite::SqliteDisk;
+use crate::coverage::Tally;
+use crate::plan::{KeyedRng, Plan};
+use crate::worlds::core_mode::{self, crypto::Source};
+use crate::worlds::outages::AppOutages;
+use crate::worlds::planted::Planted;
+use crate::worlds::simulated::{self, Clock};
+
+pub(super) struct Place {
+    pub index: usize,
+    pub config: Arc<Config>,
+    pub crypto: Crypto,
+    pub source: Arc<Source>,
+    pub chance: Drawn,
+    pub record: Arc<Record>,
+    pub register: Arc<Register>,
+    pub keyring: Keyring,
+    pub app_outages: AppOutages,
+    pub tally: Tally,
+    pub outside: Arc<Outside>,
+    /// Whether the plan has errands, for which the node has a mail server and a directory.
+    pub has_errands: bool,
+    keys: Mutex<IdentityKeys>,
+    disk: Mutex<TurmoilDisk>,
+    clock: Mutex<Clock>,
+    incarnation: Mutex<RunningNode>,
+}
+
+#[derive(Default)]
+pub(super) struct RunningNode {
+    /// The number of the incarnation. Anything that belongs to an earlier one is ignored.
+    pub number: u64,
+    pub runs: bool,
+    /// The handle to the node's replica, while the node runs.
+    pub handle: Option<Handle>,
+    /// The node's replica links, if the plan has a port for them.
+    pub links: Option<Arc<Links>>,
+    pub stopper: Option<watch::Sender<bool>>,
+    pub is_stopping: bool,
+    pub view: Option<Arc<View>>,
+    /// When the node's replica was booted last, by its own clock.
+    pub began: Wall,
+    /// The reason why the node's process ended by itself, if it did.
+    pub gave_up: Option<NodeError>,
+    /// The configuration of a newcomer, with the cluster file that it received when it joined.
+    pub joined_config: Option<Arc<Config>>,
+    /// Whether the file that names the cluster key is missing.
+    pub lacks_cluster_key: bool,
+    /// Whether the node's disk was replaced since its last incarnation.
+    pub disk_is_another: bool,
+}
+
+impl Place {
+    pub(super) fn new(
+        plan: &Plan,
+        index: usize,
+        record: Arc<Record>,
+        register: Arc<Register>,
+        planted: Option<Planted>,
+        reseed: Option<Reseed>,
+    ) -> Place {
+        let chance = KeyedRng::of(plan.seed, 500).at(index as u64);
+        let source = Arc::new(Source::new(chance.at(100).word()));
+        let crypto = match plan.real_cryptography {
+            true => crypto::crypto(source.clone()),
+            false => core_mode::crypto::crypto(source.clone()),
+        };
+        let (keyring, mut config) = (Keyring::new(plan.link, index), simulated::config(plan, index, "whole", "http"));
+        if keyring.has_port() {
+            config.link_address = sessions::address(&config.name);
+        }
+        let sqlite = plan.sqlite.then(|| SqliteDisk::new(index, record.clone()));
+        Place {
+            index,
+            config: Arc::new(config),
+            keys: Mutex::new(IdentityKeys::generate(&crypto)),
+            crypto,
+            source,
+            chance: Drawn { chance, reseed },
+            record,
+            register,
+            keyring,
+            tally: Tally::default(),
+            app_outages: AppOutages::default(),
+            outside: Arc::new(Outside::new(plan)),
+            has_errands: plan.has_errands() || plan.has_workload(),
+            disk: Mutex::new(TurmoilDisk::new(plan.weather.commit, planted, sqlite)),
+            clock: Mutex::new(Clock::new(plan, index)),
+            incarnation: Mutex::default(),
+        }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.config.name
+    }
+
+    pub(super) fn keys(&self) -> IdentityKeys {
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Gives the node another identity, from its next incarnation on.
+    pub(super) fn take_identity(&self, keys: IdentityKeys) {
+        *self.keys.lock().unwrap_or_else(PoisonError::into_inner) = keys;
+    }
+
+    pub(super) fn disk(&self) -> MutexGuard<'_, TurmoilDisk> {
+        self.disk.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn clock(&self) -> MutexGuard<'_, Clock> {
+        self.clock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn incarnation(&self) -> MutexGuard<'_, RunningNode> {
+        self.incarnation.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

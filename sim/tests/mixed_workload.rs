@@ -1,0 +1,53 @@
+//! Tests the `perform` step, and the verdicts of the mixed workload's model.
+
+use symbolon_sim::plan::{Plan, draw_mixed};
+use symbolon_sim::report::CoverageReport;
+use symbolon_sim::worlds::{core_mode, turmoil_mode};
+
+fn plan(steps: &str) -> Result<Plan, String> {
+    let text = format!("story = 's'\nnodes = 2\nstart = 'acquainted'\nstep = [{steps}]");
+    Plan::parse("plan.toml", &text).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_generated_plan_has_the_same_trace_after_it_was_saved() {
+    for seed in 0..4 {
+        let plan = draw_mixed(seed, false);
+        let saved = Plan::parse("saved.toml", &plan.to_toml()).unwrap();
+        assert_eq!(core_mode::run(&saved).trace, core_mode::run(&plan).trace, "seed {seed}");
+    }
+}
+
+#[test]
+fn an_invalid_step_is_refused_with_its_cause() {
+    for (step, cause) in [
+        ("perform = 'signin'", "sign-in"),
+        ("perform = 'sign-in'", "`user`"),
+        ("perform = 'sign-in', user = 'jan', by = 'root'", "`by`"),
+        ("perform = 'delete-app', app = 'shop'", "wiki"),
+        ("perform = 'populate', times = 0", "`times`"),
+    ] {
+        let error = plan(&format!("{{ do = {{ {step} }} }}")).unwrap_err();
+        assert!(error.contains(cause), "{step}: {error}");
+    }
+}
+
+#[test]
+fn a_verdict_follows_what_the_node_has_received() {
+    let plan = plan(
+        "{ at = '1s', on = 'n1', do = { perform = 'populate' } },
+        { at = '3s', do = { partition = [['n1'], ['n2']] } },
+        { on = 'n1', do = { perform = 'disable-user', user = 'jan' } },
+        { do = { wait = '1s' } },
+        { on = 'n2', do = { perform = 'sign-in', user = 'jan' } },
+        { on = 'n1', refused = true, do = { perform = 'sign-in', user = 'jan' } },",
+    )
+    .unwrap();
+    for verdict in [core_mode::run(&plan), turmoil_mode::run(&plan).verdict] {
+        assert_eq!(verdict.failure, None);
+        let mut report = CoverageReport::new(false);
+        report.add(&verdict);
+        let count = |name| report.verdicts.get(name).copied().unwrap_or(0);
+        assert_eq!(["must-accept", "must-reject", "either"].map(count), [1, 1, 0]);
+    }
+}
