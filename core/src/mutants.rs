@@ -349,6 +349,7 @@ pub enum Mutant {
     ConsentComparesClocks,
     StaleNodeMailsLinks,
     ExpiredCutoffReturns,
+    EarlyCutoffMisses,
 }
 
 #[cfg(not(feature = "mutants"))]

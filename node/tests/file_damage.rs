@@ -150,6 +150,7 @@ impl History {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "the variable only selects how many seeds run")]
 fn for_each_seed(test: impl Fn(u64, &mut Rng, &History)) {
     let seeds: u64 = std::env::var("DAMAGE_SEEDS").map_or(100, |count| count.parse().expect("a number"));
     for first in (0..seeds).step_by(50) {

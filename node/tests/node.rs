@@ -176,7 +176,7 @@ async fn while_the_disk_is_full_nobody_waits_for_the_replica() {
 }
 
 #[tokio::test]
-async fn before_its_first_write_a_node_judges_nothing() {
+async fn before_its_first_write_a_single_node_validates_but_does_not_issue() {
     let world = World::plain().await;
     world.login("alice", "alice123").await.expect(200);
     let (id, secret) = world.client("client_secret_post").await;
@@ -188,10 +188,11 @@ async fn before_its_first_write_a_node_judges_nothing() {
     let gate = Gate::default();
     gate.shut();
     let world = World::begin(dir, &[("SYMBOLON_HTTP__PLAIN", "true")], gate).await;
-    let answer = world.get("/jwks").await.error(503, "temporarily_unavailable");
-    assert_eq!(answer.header("cache-control"), "no-store");
-    world.form("/introspect", None, &question).await.error(503, "temporarily_unavailable");
-    world.form("/revoke", None, &question).await.error(503, "temporarily_unavailable");
+    assert_eq!(world.get("/jwks").await.expect(200).json()["keys"].as_array().map(Vec::len), Some(1));
+    assert_eq!(world.form("/introspect", None, &question).await.expect(200).json()["active"], true);
+    let issuance = format!("{auth}&grant_type=client_credentials");
+    let refusal = world.form("/token", None, &issuance).await.error(503, "temporarily_unavailable");
+    assert_eq!(refusal.header("cache-control"), "no-store");
     world.get("/livez").await.expect(200);
     world.get("/readyz").await.expect(503);
     world.gate.open();

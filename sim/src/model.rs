@@ -43,7 +43,13 @@ impl Model {
             for op in cell.ops().iter().filter(|op| !before.knows(op.dot)) {
                 let ops = self.ops.entry(key.clone()).or_default();
                 if ops.iter().all(|known| known.dot != op.dot) {
-                    ops.push(Op { dot: op.dot, saw: pending.clone(), is_value: op.value.is_some() });
+                    // A batch can merge a peer's values after the author's own op.
+                    let is_merged =
+                        |replica| cell.siblings().any(|it| it.dot.replica == replica && !before.knows(it.dot));
+                    let saw = pending
+                        .iter()
+                        .map(|(replica, seq)| (replica, if is_merged(replica) { before.get(replica) } else { seq }));
+                    ops.push(Op { dot: op.dot, saw: saw.collect(), is_value: op.value.is_some() });
                 }
             }
         }

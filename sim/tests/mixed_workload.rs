@@ -40,7 +40,7 @@ fn a_verdict_follows_what_the_node_has_received() {
         { on = 'n1', do = { perform = 'disable-user', user = 'jan' } },
         { do = { wait = '1s' } },
         { on = 'n2', do = { perform = 'sign-in', user = 'jan' } },
-        { on = 'n1', refused = true, do = { perform = 'sign-in', user = 'jan' } },",
+        { on = 'n1', do = { perform = 'sign-in', user = 'jan' } },",
     )
     .unwrap();
     for verdict in [core_mode::run(&plan), turmoil_mode::run(&plan).verdict] {

@@ -128,7 +128,7 @@ fn tell_traces() {
 fn another_process_gives_the_same_traces() {
     let tell = || {
         let mut command = Command::new(std::env::current_exe().expect("this is a program"));
-        let output = command.args(["--exact", "turmoil_mode::tell_traces", "--nocapture"]).output().expect("it runs");
+        let output = command.args(["--exact", "whole::tell_traces", "--nocapture"]).output().expect("it runs");
         let output = String::from_utf8(output.stdout).expect("it prints text");
         let line = output.lines().find(|line| line.starts_with("traces ")).expect("it prints the traces");
         line.to_owned()

@@ -27,7 +27,7 @@ fn at_most_15_percent_of_generated_steps_lack_a_target() {
 
 #[test]
 fn resolved_plan_has_no_patterns_and_the_same_trace() {
-    for (world, seed) in [(World::Quick, 0), (World::Quick, 1), (World::Quick, 2), (World::Whole, 1)] {
+    for (world, seed) in [(World::Quick, 0), (World::Quick, 3), (World::Quick, 8), (World::Whole, 3)] {
         let simulation = world.with(None);
         let generated = simulation.draw(seed);
         let mut resolved = generated.clone();

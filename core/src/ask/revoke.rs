@@ -61,7 +61,7 @@ impl Change {
             Revocation::Delegations(user, now) => delegations(user, state, now),
             Revocation::AppPasswords(user) => Vec::from_iter(Change::end_app_passwords(user, None, state)),
             Revocation::Access { user, client } => access(user, client, state),
-            Revocation::App(id) => vec![Change::reinstate(status::CLIENTS, id), Change::cut_off(Subject::Client(id))],
+            Revocation::App(id) => vec![Change::cut_off(Subject::Client(id)), Change::reinstate(status::CLIENTS, id)],
             Revocation::McpResource(url) => vec![Change::cut_off(Subject::Client(url))],
             Revocation::Mailbox(user) => vec![Change::cut_off(Subject::Mailbox(user))],
             Revocation::Group(name) => vec![Change::cut_off(Subject::Group(name))],

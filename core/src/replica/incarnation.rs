@@ -98,7 +98,9 @@ impl Replica {
         };
         replica.begin_roster();
         replica.recover_secrets(&secrets);
-        replica.journal.publish_loaded_keys();
+        if !mutants::on(Mutant::UndurableViewPublished) {
+            replica.journal.publish_loaded_keys();
+        }
         replica
     }
 

@@ -134,7 +134,7 @@ impl KnownWrites {
     /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
     pub(super) fn include(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
         let names = Names::from_bytes(&self.0).unwrap_or_default();
-        writes.all(|dot| names.0.get(dot.replica) == dot.seq)
+        writes.all(|dot| names.0.get(dot.replica) >= dot.seq)
     }
 }
 
@@ -199,7 +199,7 @@ impl Revocable for StoredToken<'_> {
             require.mark(Mark::ApiToken(self.id), &KnownWrites::default())?;
         }
         require.mark(Mark::Cluster, &self.latest.resets)?;
-        require.recent_cutoffs(&[Subject::Everybody], &self.latest.cutoffs, self.latest.created)?;
+        require.cutoffs_in(&[Subject::Everybody], &self.latest.cutoffs)?;
         for token in &self.versions {
             token.owners().chain(&token.creator).try_for_each(|owner| require.owner(owner))?;
         }

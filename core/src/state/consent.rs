@@ -108,7 +108,7 @@ impl Revocable for (&str, &str, &Consent) {
             None => require.no_mark_since(&marks, consent.given),
         };
         enforce(Mutant::ConsentRevocationExpires, by_marks)?;
-        require.recent_cutoffs(&Subject::of_access(user, client), &consent.known, consent.given)?;
+        require.cutoffs_in(&Subject::of_access(user, client), &consent.known)?;
         // The app's mark records its deletion. Timestamps would reject a consent from a node with a slower clock.
         match consent.marks {
             Some(_) if !mutants::on(Mutant::ConsentComparesClocks) => Ok(()),

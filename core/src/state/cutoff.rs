@@ -6,6 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::View;
+use super::early_cutoff::awaiting;
 use super::entry::{EntryId, EntryKind, Names};
 use crate::crdt::{Hlc, NodeId, ReplicaId};
 use crate::time::Wall;
@@ -108,15 +109,25 @@ impl KnownCutoffs {
 impl View {
     /// The known cutoffs of these subjects, for something that is issued now.
     pub fn cutoffs(&self, subjects: &[Subject<'_>]) -> KnownCutoffs {
-        let names = |subject: &Subject<'_>| self.names(*subject).unwrap_or_default();
+        let names = |subject: &Subject<'_>| self.with_awaited_marks(*subject, self.cutoff_names(*subject));
         KnownCutoffs(subjects.iter().map(names).collect())
+    }
+
+    /// The cutoffs of one subject.
+    pub fn cutoff_names(&self, subject: Subject<'_>) -> Names {
+        self.names(subject).unwrap_or_default()
     }
 
     /// Returns true if something was revoked: a cutoff of its subjects is known here, and was not `known` when it was issued.
     pub fn voids(&self, subjects: &[Subject<'_>], known: &KnownCutoffs) -> bool {
         subjects.iter().enumerate().any(|(place, subject)| {
             let names = self.names(*subject);
-            names.is_some_and(|names| known.0.get(place).is_none_or(|known| !known.0.covers(&names.0)))
+            names.is_some_and(|names| {
+                known
+                    .0
+                    .get(place)
+                    .is_none_or(|known| !known.0.covers(&names.0) || self.has_awaited_mark(*subject, known))
+            })
         })
     }
 
@@ -135,6 +146,8 @@ impl View {
         let mut of_user = of_user;
         let names = self.names(Subject::User(user)).unwrap_or_default();
         let authors = [own, ReplicaId { node: FIRST_FACTOR_AUTHOR, ..own }];
+        // The mark of this cutoff must not count as an awaited one.
+        of_user.0 = of_user.0.iter().filter(|(name, _)| *name != awaiting(own)).collect();
         for (author, number) in names.0.iter().filter(|(author, _)| authors.contains(author)) {
             of_user.0.raise(author, number);
         }

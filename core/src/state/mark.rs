@@ -11,6 +11,9 @@ use crate::codec;
 use crate::crdt::{Cell, Dot, Sibling};
 use crate::time::Wall;
 
+/// The most replaced writes that a credential records, which limits the size of cookies.
+const MAX_REPLACED: usize = 8;
+
 /// What the writes of a mark record.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Mark<'a> {
@@ -71,7 +74,17 @@ impl View {
 
     /// Like [`View::known_writes`], for several marks.
     pub(crate) fn known_marks(&self, marks: &[Mark<'_>]) -> Vec<KnownWrites> {
-        marks.iter().map(|mark| self.known_writes(*mark)).collect()
+        let known = |mark: &Mark<'_>| self.known_writes(*mark).dots().into_iter().chain(self.replaced_writes(*mark));
+        marks.iter().map(|mark| KnownWrites::of(known(mark))).collect()
+    }
+
+    /// The latest writes that are no longer live, but that a concurrent [`View::app_passwords_mark`] can preserve.
+    fn replaced_writes(&self, mark: Mark<'_>) -> Vec<Dot> {
+        let (collection, id) = mark.cell();
+        let cell = self.cell(collection, &id).filter(|_| matches!(mark, Mark::User(_)));
+        let mut replaced: Vec<_> = cell.into_iter().flat_map(Cell::ops).filter(|op| op.value.is_none()).collect();
+        replaced.sort_unstable_by_key(|op| op.hlc);
+        replaced.iter().rev().take(MAX_REPLACED).map(|op| op.dot).collect()
     }
 
     /// The value that revokes only a user's app passwords. Older builds read one cell for [`Mark::AppPasswords`] and
@@ -88,7 +101,7 @@ impl View {
         self.mark_values(mark).any(|sibling| sibling.hlc.wall() > issued && !mark.writes(sibling).is_empty())
     }
 
-    fn mark_values(&self, mark: Mark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
+    pub(super) fn mark_values(&self, mark: Mark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
         let (collection, id) = mark.cell();
         self.cell(collection, &id).into_iter().flat_map(Cell::siblings)
     }

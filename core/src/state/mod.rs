@@ -18,6 +18,7 @@ mod client;
 mod client_auth;
 mod consent;
 mod cutoff;
+mod early_cutoff;
 mod email_change;
 mod entry;
 mod exchange;

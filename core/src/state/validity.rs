@@ -245,9 +245,8 @@ impl Requirements<'_> {
     /// the encoding of [`Names`]; without it, timestamps are compared.
     pub fn creator_sessions(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
         let known = known.map(|known| Names::from_bytes(known).unwrap_or_default());
-        let cutoffs = self.view.cutoffs(&[Subject::User(user)]);
-        let all = cutoffs.0.iter().flat_map(|names| names.0.iter());
-        let mut counted = all.filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
+        let cutoffs = self.view.cutoff_names(Subject::User(user));
+        let mut counted = cutoffs.0.iter().filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
         let is_known = |(author, number)| match &known {
             Some(known) => known.0.get(author) >= number,
             None => Hlc(number).wall() <= created,

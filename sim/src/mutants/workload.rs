@@ -2,7 +2,7 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::{BySeeds, ByTurmoilSeeds};
+use super::member::Noticed::{ByPlan, BySeeds, ByTurmoilSeeds};
 use super::member::{CatalogueEntry, bug};
 use crate::worlds::core_mode::Planted::Core;
 
@@ -99,6 +99,9 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("stale-node-mails-links", Core(StaleNodeMailsLinks), BySeeds(52))
         .does("A node that is missing changes emails reset links.")
         .breaks(AVAILABILITY),
+    bug("early-cutoff-misses", Core(EarlyCutoffMisses), ByPlan(plan!("regressions/sign-in-during-transfer")))
+        .does("A session survives a password change whose cutoff arrived before the new password.")
+        .breaks(REVOCATION),
     bug("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(1747))
         .does("A returning node revives expired cutoffs, which revoke new credentials.")
         .breaks(REVOCATION),

@@ -112,8 +112,12 @@ fn validity(case: &Case<'_>) -> Option<String> {
 fn availability(case: &Case<'_>) -> Option<String> {
     let (view, terms, faults) = (case.view?, case.terms, &case.model.conditions);
     let reasons = || view.readiness.reasons.iter().map(|(reason, _)| *reason);
-    let is_healthy =
-        || view.readiness.is_ready() && !faults.has_disk_fault(case.at.node) && case.model.has_right_clocks(case.at);
+    let is_healthy = || {
+        view.readiness.is_ready()
+            && faults.faults(case.at.node).process.is_some()
+            && !faults.has_disk_fault(case.at.node)
+            && case.model.has_right_clocks(case.at)
+    };
     let problem = match case.outcome {
         Ok(()) if terms.credential.is_some() && !terms.hides_refusal && is_missing_changes(view) => {
             format!("is accepted by a node that is missing changes ({})", reasons().collect::<Vec<_>>().join(", "))
@@ -147,7 +151,10 @@ impl Case<'_> {
         }
         let (faults, profile, gossip) = (&self.model.conditions, &self.plan.weather, self.plan.gossip.config());
         let detection_ms = (gossip.heartbeat * 2 + gossip.interval + gossip.round_timeout).as_millis() as u64;
+        // A peer behind a one-way link keeps announcing changes that it cannot deliver.
+        let is_one_way = |peer: &usize| !faults.faults(*peer).blocked.contains(&self.at.node);
         let is_settled = faults.changed_ms() + detection_ms < self.at.began_ms
+            && !faults.faults(self.at.node).blocked.iter().any(is_one_way)
             && !faults.is_lossy()
             && profile.latency.max.ms() + profile.commit.max.ms() <= FAST_MS;
         // An invalid credential may refer to a key, user or app that only an unreachable peer has.

@@ -307,16 +307,9 @@ impl Model {
                 *reach == Reach::Renewal && may_have_known && self.revokes(*event, *reach, credential, at).is_none()
             })
         };
-        // The cutoff of a later event includes earlier ones, and can arrive before them.
-        let may_be_included = |revocation: usize| {
-            revocations.clone().any(|(event, _)| {
-                get(&issuance.seen, *event) != Received::No
-                    && get(&self.events[*event].seen, revocation) != Received::No
-            })
-        };
         for (event, reach) in revocations.clone() {
             match self.revokes(*event, *reach, credential, at) {
-                Some(true) if !may_be_renewed(*event) && !may_be_included(*event) => {
+                Some(true) if !may_be_renewed(*event) => {
                     return Verdict::MustReject(Reason::RevokedBy(*event));
                 }
                 Some(false) => {}

@@ -149,7 +149,12 @@ impl<'a> Request<'a> {
 
     /// Like [`Request::sets`], for a request that may revoke nothing if the fact already has this value.
     pub fn changes(self, fact: Condition, value: bool) -> Self {
-        Request { is_change: fact.clone().is(!value), ..self }.sets(fact, value)
+        self.certain_if(fact.clone().is(!value)).sets(fact, value)
+    }
+
+    /// The request may revoke nothing unless this is true.
+    pub fn certain_if(self, is_change: Condition) -> Self {
+        Request { is_change, ..self }
     }
 
     pub async fn send<T>(self, exchange: impl Future<Output = Outcome<T>>) -> Outcome<T> {

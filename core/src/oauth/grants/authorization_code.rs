@@ -150,7 +150,7 @@ fn claim_at_issuer(request: &GrantRequest<'_>, code: &Code, arbiter: [u8; 16]) -
     match reply {
         ArbiterReply::Claimed(ClaimStatus::Granted) => Ok(()),
         ArbiterReply::Claimed(ClaimStatus::Spent) if mutants::on(Mutant::SpentCodeNotRevoked) => {
-            Err(void("the code was already used"))
+            Err(invalid("the authorization code has already been used; its tokens have been revoked").into())
         }
         ArbiterReply::Claimed(ClaimStatus::Spent) => Err(revoke_reused(request, code)),
         // Nothing shows that the code was used before, so its grant is not revoked.

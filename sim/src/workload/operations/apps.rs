@@ -123,5 +123,5 @@ async fn revoke_access(cx: &Client) -> Outcome {
         admin.actor().await?;
         cx.ask(TakeBack { user: user.into(), client: app.into() }).await
     };
-    admin.request().revokes([access(user, app)]).send(send).await
+    admin.request().certain_if(exists(app)).revokes([access(user, app)]).send(send).await
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use symbolon_core::ask::{Context, Details, Outcome, Question};
 use symbolon_core::login::LoginFault;
-use symbolon_core::state::{Subject, View};
+use symbolon_core::state::{KnownCutoffs, Subject, View};
 use symbolon_core::time::Wall;
 
 use crate::http::App;
@@ -61,7 +61,7 @@ enum Guesser {
 
 /// Identifies the set of a user's known browsers. A cutoff invalidates their cookies, and so starts a new set.
 fn browsers_of(view: &View, user: &str) -> (String, String) {
-    (user.to_owned(), view.cutoffs(&[Subject::User(user)]).to_text())
+    (user.to_owned(), KnownCutoffs(vec![view.cutoff_names(Subject::User(user))]).to_text())
 }
 
 /// The tokens of one attempt. Dropping the reservation returns them, unless the attempt was a wrong guess.

@@ -84,7 +84,10 @@ enum Failure {
 
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Failure {
-        Failure::Unavailable(error.message.to_string())
+        match error.status {
+            503 => Failure::Refused(KerberosFault::NotReady),
+            _ => Failure::Unavailable(error.message),
+        }
     }
 }
 
