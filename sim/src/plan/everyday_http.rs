@@ -34,6 +34,10 @@ pub fn draw_everyday_http(seed: u64) -> Plan {
             steps.extend(stop_all(pick(draw.at(3), &[35, 70, 400, 800, 9 * HOUR_S, 40 * HOUR_S, 240 * HOUR_S])));
         }
         steps.push(step(draw.at(5).below(nodes), Errand { task, person, app, variant: draw.at(6).below(100_000) }));
+        if matches!(task, Task::RepeatImport | Task::UpgradeImportedSecret) {
+            // These partition the nodes amid traffic. An interrupted round ends only with its timeout.
+            steps.push(step(0, Wait { span: Span::of_ms(6_000) }));
+        }
     }
     let clock = |node| (name(node), ClockError { offset: Shift(chance.at(4).at(node).around(40)), ppm: 0 });
     let mut plan = Plan {

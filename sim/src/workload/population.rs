@@ -55,6 +55,10 @@ pub(super) fn staff_policy() -> Condition {
     Condition::Fact("a second factor is required of staff".to_owned())
 }
 
+pub(super) fn role_policy() -> Condition {
+    Condition::Fact("a second factor is required of administrators".to_owned())
+}
+
 vocabulary! { Scope, Scope:
     identity(user) "what ends only with the deletion of {user}",
     account(user) "what ends when {user} is disabled",
@@ -97,7 +101,7 @@ fn has_two_factors(user: &str, is_mfa: bool) -> Condition {
 }
 
 pub(super) fn meets_policy(user: &str, is_mfa: bool) -> Condition {
-    !(staff_policy() & is_member(user, STAFF)) | has_two_factors(user, is_mfa)
+    !(staff_policy() & is_member(user, STAFF) | role_policy() & !has_no_role(user)) | has_two_factors(user, is_mfa)
 }
 
 pub(super) fn is_assigned(user: &str, app: &str) -> Condition {

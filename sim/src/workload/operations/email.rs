@@ -37,15 +37,16 @@ static CONFIRMATION: CredentialType =
         })
     });
 
-/// The link below `path` in a message that arrives now for an address with this prefix.
-async fn mailed_link(cx: &Client, to: &str, path: &str) -> Outcome<String> {
+/// The messages that arrive now for an address with this prefix.
+pub(super) async fn receive(cx: &Client, to: &str) -> String {
     cx.gateway().sleep(50).await;
-    let mails = cx.gateway().outside(cx.node).take_mails();
-    let mut words = mails.iter().filter(|mail| mail.to.starts_with(to)).flat_map(|mail| mail.text.split_whitespace());
-    words
-        .rfind(|word| word.contains(path))
-        .map(str::to_owned)
-        .ok_or_else(|| Stop::Inconclusive("no email arrives".into()))
+    let mails = cx.gateway().outside(cx.node).take_mails_to(to);
+    mails.iter().map(|mail| format!("To: {}\nSubject: {}\n{}\n", mail.to, mail.subject, mail.text)).collect()
+}
+
+async fn mailed_link(cx: &Client, to: &str, path: &str) -> Outcome<String> {
+    let link = receive(cx, to).await.split_whitespace().rfind(|word| word.contains(path)).map(str::to_owned);
+    link.ok_or_else(|| Stop::Inconclusive("no email arrives".into()))
 }
 
 fn new_address(cx: &Client) -> String {
@@ -104,7 +105,7 @@ async fn forget_password(cx: &Client) -> Outcome {
     let user = cx.user;
     let send = async {
         if cx.is_http() {
-            cx.gateway().outside(cx.node).take_mails();
+            cx.gateway().outside(cx.node).take_mails_to(&format!("{user}@"));
             cx.send(post_form("/ui/forgot-password", &[("username", user)])).await?;
             return mailed_link(cx, &format!("{user}@"), "/ui/link/").await;
         }

@@ -16,7 +16,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("reset-factors", 1, "CALLER resets USER's factors", |cx| Box::pin(reset(cx)))
         .after(&["add-authenticator"])
         .users(USERS),
-    operation("set-policy", 1, "CALLER changes the two-factor policy of staff", |cx| Box::pin(set_policy(cx))),
+    operation("set-policy", 1, "CALLER changes the two-factor policy", |cx| Box::pin(set_policy(cx))),
 ];
 
 static TICKET: CredentialType = CredentialType::new("unfinished sign-in", CredentialKind::SignInTicket, |cx, it| {
@@ -142,16 +142,17 @@ async fn reset(cx: &Client) -> Outcome {
 }
 
 async fn set_policy(cx: &Client) -> Outcome {
-    let is_on = cx.toggled(staff_policy());
-    let values = json!({ "two_factor_groups": Vec::from_iter(is_on.then_some(STAFF)) });
-    save_policies(&cx.admin().await?, values, staff_policy(), is_on).await
+    save_policies(&cx.admin().await?, cx.toggled(staff_policy()), cx.once_in(4)).await
 }
 
-pub(super) async fn save_policies(admin: &admin::Admin<'_>, values: Value, fact: Condition, is_on: bool) -> Outcome {
+pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for_roles: bool) -> Outcome {
+    let values = json!({
+        "two_factor": if for_roles { "administrators" } else { "off" },
+        "two_factor_groups": Vec::from_iter(for_staff.then_some(STAFF)),
+        "suspend_app_passwords": true,
+    });
     let route = api("PATCH settings/policies", json!({ "values": values }));
-    admin
-        .request()
-        .sets(fact, is_on)
-        .send(admin.change(SetPolicies { values, replaces: false, author: None }, route))
-        .await
+    let request = admin.request().sets(staff_policy(), for_staff).sets(role_policy(), for_roles);
+    let question = SetPolicies { values, replaces: false, author: None };
+    request.sets(suspends_app_passwords(), true).send(admin.change(question, route)).await
 }

@@ -80,6 +80,13 @@ pub(super) async fn bind(cx: &Client, credential: &Credential) -> Outcome<Bound>
 async fn reuse(cx: &Client, bound: &Bound) -> Outcome {
     match bound {
         Bound::Core(binding) => binding.recheck(&cx.snapshot().view, cx.now().wall).map(drop).map_err(|it| it.stop()),
+        Bound::Socket(connection, node) if cx.is_http() && *node == cx.node && cx.once_in(2) => {
+            let request =
+                LdapMsg { msgid: 2, op: LdapOp::ExtendedRequest(LdapWhoamiRequest {}.into()), ctrl: Vec::new() };
+            let replies = connection.send(request).await.map_err(|error| Stop::Inconclusive(error.to_string()))?;
+            let has_name = |op: &LdapOp| matches!(op, LdapOp::ExtendedResponse(it) if it.value.iter().any(|name| !name.is_empty()));
+            refuse_unless(replies.iter().any(|reply| has_name(&reply.op)), "the connection is anonymous")
+        }
         Bound::Socket(connection, node) if cx.is_http() && *node == cx.node => {
             refuse_unless(!send(connection, search(FILTERS[0], &[])?).await?.is_empty(), "the user's entry is hidden")
         }

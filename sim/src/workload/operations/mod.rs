@@ -147,14 +147,8 @@ async fn populate(cx: &Client) -> Outcome {
             users::add_group(&admin, group).await?;
         }
     }
-    if cx.expects(suspends_app_passwords()) != Some(true)
-        && cx.expects(staff_policy()) == Some(false)
-        && !cx.has_older_member()
-    {
-        tolerate(
-            factors::save_policies(&admin, json!({ "suspend_app_passwords": true }), suspends_app_passwords(), true)
-                .await,
-        )?;
+    if cx.expects(suspends_app_passwords()) != Some(true) && !cx.has_older_member() {
+        tolerate(factors::save_policies(&admin, false, false).await)?;
     }
     for name in [AUDITOR].iter().chain(LOCAL_USERS).chain(APPS) {
         let outcome = match LOCAL_USERS.contains(name) {

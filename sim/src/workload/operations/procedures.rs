@@ -8,7 +8,10 @@
 //! | `FOLLOW [TEXT]` | Follows the redirect, or a random link that contains the text |
 //! | `APPLY JSON` | Plans and applies a configuration |
 //! | `LDAP …` | See [`ldap_request`] |
-//! | `as root`, `as visitor` | Switches between the administrator's browser and a second one |
+//! | `HEADERS`, `TEXT TEXT` | Yields the latest status and headers, or the text |
+//! | `MAIL PREFIX`, `LOGOUTS` | Yields the new email for an address, or the claims of the node's logout tokens |
+//! | `as NAME` | Switches to another browser. That of `root` has the administrator's session |
+//! | `wait MS` | Lets time pass |
 //! | `header NAME VALUE` | Adds a header to the next request |
 //! | `let NAME FUNCTION ARGUMENT` | Sets `$NAME`; see [`Run::evaluate`]. `$id` is unique, and `$key` is a public JWK |
 //!
@@ -18,6 +21,7 @@
 //! requires each procedure to complete on a healthy cluster.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use data_encoding::{BASE32_NOPAD, BASE64};
 use ldap3_proto::proto::*;
@@ -26,8 +30,9 @@ use symbolon_core::testkit::ISSUER;
 
 use super::*;
 use crate::scripts::http::responses;
+use crate::scripts::http::saml::deflate;
 use crate::scripts::http::sign_in::credential_json;
-use crate::scripts::keys::{Jwt, Key, base64url};
+use crate::scripts::keys::{Jwt, Key, base64url, claims_of};
 use crate::scripts::passkeys::Ceremony;
 use crate::worlds::client::browser::between;
 use crate::worlds::turmoil_mode::LdapConnection;
@@ -64,25 +69,29 @@ procedures! {
     "use-grants" "apps use pushed requests, assertions and token exchange",
 }
 
-const HEADERS: [&str; 3] = ["authorization", "dpop", "accept"];
+/// Some pages wait 10 seconds for a peer.
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 struct Run<'a> {
     cx: &'a Client,
+    text: &'static str,
     key: Key,
     variables: BTreeMap<String, String>,
     /// The administrator's session, while that browser is in use.
     session: Option<Arc<Credential>>,
-    cookies: BTreeMap<String, String>,
+    browser: String,
+    /// By browser and name.
+    cookies: BTreeMap<(String, String), String>,
     headers: Vec<(&'static str, String)>,
     page: Option<Page>,
     ldap: Option<LdapConnection>,
 }
 
-async fn run(cx: &Client, text: &str) -> Outcome {
+async fn run(cx: &Client, text: &'static str) -> Outcome {
     let (key, (session, cookies, headers, page, ldap)) = (Key(cx.serial() as usize), Default::default());
     let variables = [("id", format!("x{}x", key.0)), ("key", key.jwk().to_string()), ("cose", base64url(key.cose()))];
     let variables = variables.map(|(name, value)| (name.to_owned(), value)).into();
-    let mut run = Run { cx, key, variables, session, cookies, headers, page, ldap };
+    let mut run = Run { cx, text, key, variables, session, browser: "visitor".into(), cookies, headers, page, ldap };
     for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
         let alternatives = between(line, "<<", ">>").unwrap_or_default();
         for alternative in alternatives.split('|') {
@@ -114,10 +123,9 @@ impl Run<'_> {
         let (name, value) = word(rest);
         match command {
             "as" if name == ROOT => self.session = Some(self.cx.session_of(ROOT).await?),
-            "as" => self.session = None,
-            "header" => {
-                self.headers.push((required(HEADERS.into_iter().find(|it| *it == name), name)?, value.into()))
-            }
+            "as" => (self.session, self.browser) = (None, name.into()),
+            "wait" => self.cx.gateway().sleep(name.parse()?).await,
+            "header" => self.headers.push((required(self.text.matches(name).next(), name)?, value.into())),
             "let" => drop(self.variables.insert(name.into(), self.evaluate(value)?)),
             _ => {
                 let expected = parts.next_if(|(check, _)| *check == "fails").map(|(_, status)| status);
@@ -148,13 +156,19 @@ impl Run<'_> {
         Ok(match function {
             "any" => cx.one_of(&Vec::from_iter(argument.split('|'))).to_owned(),
             "base64" => BASE64.encode(argument.as_bytes()),
+            "decode" => String::from_utf8(required(BASE64.decode(argument.as_bytes()).ok(), "Base64")?)?,
+            "claims" => claims_of(argument).to_string(),
+            "saml" => serde_urlencoded::to_string([("SAMLRequest", BASE64.encode(&deflate(argument)))])?,
+            "time" => cx.now().wall.seconds().saturating_add_signed(argument.parse()?).to_string(),
+            "minus" => (word(argument).0.parse::<i64>()? - word(argument).1.parse::<i64>()?).to_string(),
             "totp" => {
                 totp::code(&BASE32_NOPAD.decode(argument.replace(' ', "").as_bytes())?, cx.now().wall).to_string()
             }
             "proof" => self.key.proof(&cx.snapshot(), argument).signed(),
-            "jwt" => {
+            "jwt" | "provider-jwt" => {
                 let claims: BTreeMap<String, Value> = serde_json::from_str(argument)?;
-                let jwt = Jwt { key: self.key, ..Jwt::new(&cx.snapshot(), "", "") };
+                let jwt = Jwt::new(&cx.snapshot(), "", "");
+                let jwt = if function == "jwt" { Jwt { key: self.key, ..jwt } } else { jwt };
                 claims.into_iter().fold(jwt, |jwt, (name, value)| jwt.with(&name, value)).signed()
             }
             "attestation" | "assertion" => {
@@ -171,6 +185,13 @@ impl Run<'_> {
         let (cx, (path, body), page) = (self.cx, word(rest), required(self.page.as_ref(), "a page"));
         let fields = Vec::from_iter(body.split('&').filter_map(|field| field.split_once('=')));
         let request = match command {
+            "TEXT" => return Ok((None, rest.to_owned())),
+            "HEADERS" => return page.map(|page| (None, format!("status {} {:?}", page.status, page.headers))),
+            "MAIL" => return Ok((None, email::receive(cx, path).await)),
+            "LOGOUTS" => {
+                let tokens = cx.gateway().outside(cx.node).logout_tokens();
+                return Ok((None, tokens.iter().map(|token| claims_of(token).to_string()).collect()));
+            }
             "LDAP" => {
                 let connection = self.ldap.get_or_insert_with(|| cx.gateway().connect_ldap(cx.node));
                 let text = format!("{:?}", connection.send(ldap_request(rest)?).await.map_err(|_| Stop::Unanswered)?);
@@ -216,30 +237,34 @@ impl Run<'_> {
     async fn send(&mut self, mut request: HttpRequest) -> Outcome<&Page> {
         let (cx, mut terms) = (self.cx, self.cx.request());
         request.headers = std::mem::take(&mut self.headers);
-        request.headers.extend(request.path.starts_with("/ui/").then(|| ("origin", ISSUER.to_owned())));
+        let has = |name| request.headers.iter().any(|(given, _)| *given == name);
+        let (has_origin, is_for_site) = (has("origin"), has("x-forwarded-host"));
+        request
+            .headers
+            .extend((request.path.starts_with("/ui/") && !has_origin).then(|| ("origin", ISSUER.to_owned())));
         if request.path == "settings/policies" {
             // Procedures save no other policy.
-            terms = terms.sets(staff_policy(), true);
+            terms = terms.sets(staff_policy(), true).sets(role_policy(), None);
         }
         if !request.path.starts_with('/') {
             request.path.insert_str(0, "/api/admin/");
             request.authorization = Some(cx.gateway().sign_with_nonce(cx.node, &request, 0, cx.serial()));
-        } else if let Some(session) = &self.session {
+        } else if let Some(session) = self.session.as_ref().filter(|_| !request.path.starts_with("/ui/assets/")) {
             request.cookie = Some(format!("symbolon_session={}", session.secret));
             terms = terms.presenting(session).needs(is_member(ROOT, ADMINS) | is_member(ROOT, HELPERS) & UNKNOWN);
         } else {
-            let cookies = self.cookies.iter().filter(|(_, value)| !value.is_empty());
-            request.cookie = cookies.map(|(name, value)| format!("{name}={value}")).reduce(|a, b| a + "; " + &b);
+            let cookies =
+                self.cookies.iter().filter(|((browser, _), value)| *browser == self.browser && !value.is_empty());
+            request.cookie = cookies.map(|((_, name), value)| format!("{name}={value}")).reduce(|a, b| a + "; " + &b);
         }
-        // A settings test may wait 10 seconds for a peer, which is longer than the client waits.
-        let form = request.body.as_ref().map(|(_, body)| String::from_utf8_lossy(body)).unwrap_or_default();
-        let is_test = request.path.ends_with("/test") || form.contains("action=test");
-        let timeout = if is_test { Stop::Inconclusive("the test is slow".into()) } else { Stop::Unanswered };
         self.page = None;
         let exchange = async {
-            let reply = cx.gateway().send(cx.node, request.clone()).await.map_err(|_| timeout)?;
+            let reply =
+                cx.gateway().send_within(cx.node, request.clone(), TIMEOUT).await.map_err(|_| Stop::Unanswered)?;
             let page = &*self.page.insert(Page::new(&request, reply));
-            responses::check(&request, page, None).map_err(|error| error.context(page.summary()))?;
+            if !is_for_site && page.status != 502 {
+                responses::check(&request, page, None).map_err(|error| error.context(page.summary()))?;
+            }
             let is_sent_away = ["/ui/sign-in", "/ui/account", "/ui/my-apps"].iter().any(|path| page.leads_to(path));
             match page.status {
                 503 => Err(Stop::Unavailable(page.outline())),
@@ -254,7 +279,7 @@ impl Run<'_> {
         let page = required(self.page.as_ref(), "a page")?;
         let cookies = page.headers.get_all("set-cookie").iter().filter(|_| self.session.is_none());
         let cookies = cookies.filter_map(|header| header.to_str().ok()?.split(';').next()?.split_once('='));
-        self.cookies.extend(cookies.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        self.cookies.extend(cookies.map(|(name, value)| ((self.browser.clone(), name.to_owned()), value.to_owned())));
         Ok(page)
     }
 }

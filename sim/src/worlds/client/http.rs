@@ -88,8 +88,12 @@ impl Http {
     /// # Errors
     /// There is no connection, or it breaks; the answer is too long, or comes too late.
     pub async fn send(&self, call: &HttpRequest) -> Result<Reply> {
+        self.send_within(call, TIMEOUT).await
+    }
+
+    pub(crate) async fn send_within(&self, call: &HttpRequest, timeout: Duration) -> Result<Reply> {
         let began = tokio::time::Instant::now();
-        let outcome = match tokio::time::timeout(TIMEOUT, self.exchange(call)).await {
+        let outcome = match tokio::time::timeout(timeout, self.exchange(call)).await {
             Ok(outcome) => outcome.with_context(|| format!("{} {} on {}", call.method, call.path, self.authority)),
             Err(_) => Err(Silence { from: self.authority.clone() }.into()),
         };

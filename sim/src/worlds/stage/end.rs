@@ -17,7 +17,7 @@ use crate::checks::{Calm, End, Failure, FinalState, same_entries};
 use crate::coverage::{Coverage, Tally};
 use crate::history::{History, Kind};
 use crate::model::{Meaning, Sense};
-use crate::plan::Plan;
+use crate::plan::{Plan, Verb};
 use crate::worlds::Done;
 use crate::worlds::planted::{Planted, plant};
 
@@ -43,6 +43,9 @@ pub struct Verdict {
     /// Node states, disk writes and client operations, if the run was inspected.
     pub details: Details,
 }
+
+/// How long the operations that are in progress when the faults end may delay the final checks.
+const OPERATION_MS: u64 = 30_000;
 
 /// A node after the storm: its index, the view that it publishes, and its clocks.
 type NodeSnapshot = (usize, Arc<View>, Now);
@@ -130,7 +133,11 @@ fn settle(stage: &mut dyn Stage) -> Option<Option<u64>> {
         if may_settle && members(stage).any(|node| recovery::reports(stage, node, "clock_")) {
             end_ms = stage.at_ms() + settle_ms;
         }
-        if agree(stage) {
+        if stage.run().open.values().any(|call| matches!(call.verb, Verb::Perform(_)))
+            && stage.at_ms() < healed_ms + OPERATION_MS
+        {
+            end_ms = stage.at_ms() + settle_ms;
+        } else if agree(stage) {
             let after_ms = stage.at_ms() - healed_ms;
             stage.tell(|recorder| recorder.entry(None, Kind::Converged { after_ms }));
             return Some(Some(after_ms));

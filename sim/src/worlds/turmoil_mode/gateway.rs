@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use symbolon_core::ask::{Actor, Question};
@@ -25,7 +26,7 @@ use crate::plan::Verb;
 use crate::scripts::{self, Browsers};
 use crate::workload::Connection;
 use crate::worlds::client::api::Api;
-use crate::worlds::client::http::{HttpRequest, Reply};
+use crate::worlds::client::http::{HttpRequest, Reply, TIMEOUT};
 use crate::worlds::stage::{answers, end};
 use crate::worlds::{Heard, Nodes, Stage};
 
@@ -100,8 +101,12 @@ impl Gateway {
 
     /// Sends one HTTP request, and adds its outcome to the trace of the run.
     pub async fn send(&self, node: usize, request: HttpRequest) -> Result<Reply> {
+        self.send_within(node, request, TIMEOUT).await
+    }
+
+    pub(crate) async fn send_within(&self, node: usize, request: HttpRequest, timeout: Duration) -> Result<Reply> {
         let (api, line) = (self.0.apis[node].clone(), format!("{} {}", request.method, request.path));
-        let reply = self.on_desk(async move { api.http().send(&request).await }).await??;
+        let reply = self.on_desk(async move { api.http().send_within(&request, timeout).await }).await??;
         let outcome = format!("{line}: {}, {} bytes", reply.status, reply.body.len());
         self.0.places[node].record.tell(self.0.at_ms.get(), node, outcome.as_bytes());
         Ok(reply)

@@ -67,7 +67,15 @@ impl Outside {
 
     /// Removes and returns the mails that arrived since the last call.
     pub fn take_mails(&self) -> Vec<Arc<Message>> {
-        std::mem::take(&mut self.mails.lock().unwrap_or_else(PoisonError::into_inner))
+        self.take_mails_to("")
+    }
+
+    pub(crate) fn take_mails_to(&self, prefix: &str) -> Vec<Arc<Message>> {
+        self.mails
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .extract_if(.., |mail| mail.to.starts_with(prefix))
+            .collect()
     }
 
     /// The host and the password of each mail server that the node has prepared to use since it started.
