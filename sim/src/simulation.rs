@@ -131,7 +131,11 @@ impl symbolon_engine::World for Simulation {
             World::Whole if seed % 10 == 5 => draw_everyday_http(seed),
             World::Whole => draw_busy(seed),
         };
-        Plan { origin: self.origin(), sqlite: self.world == World::Whole && seed.count_ones() % 2 == 1, ..plan }
+        Plan {
+            origin: self.origin(),
+            sqlite: self.world == World::Whole && (plan.has_workload() || seed.count_ones() % 2 == 1),
+            ..plan
+        }
     }
 
     fn unsupported(&self, file: &str, plan: &Plan) -> Option<String> {

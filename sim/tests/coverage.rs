@@ -31,7 +31,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("route /ca.pem GET", "simulated nodes have no TLS"),
     ("route /ui/setup *", "simulated nodes start with a configuration"),
     ("route /api/admin/members/found POST", "simulated clusters get their key before they start"),
-    ("route /api/admin/settings/adopt POST", "simulated nodes have no configuration file"),
+    ("route /api/admin/settings/adopt POST", "not covered: moving a section from the file to the cluster"),
     ("route /ui/settings/directory POST", "the nodes' own configuration sets the directory"),
     ("route /ui/settings/directory/remove POST", "the nodes' own configuration sets the directory"),
     ("route /api/admin/nodes/seed POST", "peers are pinned through the driver"),

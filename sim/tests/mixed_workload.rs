@@ -37,10 +37,10 @@ fn a_verdict_follows_what_the_node_has_received() {
     let plan = plan(
         "{ at = '1s', on = 'n1', do = { perform = 'populate' } },
         { at = '3s', do = { partition = [['n1'], ['n2']] } },
-        { on = 'n1', do = { perform = 'disable-user', user = 'jan' } },
+        { on = 'n1', do = { perform = 'delete-user', user = 'jan' } },
         { do = { wait = '1s' } },
         { on = 'n2', do = { perform = 'sign-in', user = 'jan' } },
-        { on = 'n1', do = { perform = 'sign-in', user = 'jan' } },",
+        { on = 'n1', refused = true, do = { perform = 'sign-in', user = 'jan' } },",
     )
     .unwrap();
     for verdict in [core_mode::run(&plan), turmoil_mode::run(&plan).verdict] {
@@ -50,4 +50,10 @@ fn a_verdict_follows_what_the_node_has_received() {
         let count = |name| report.verdicts.get(name).copied().unwrap_or(0);
         assert_eq!(["must-accept", "must-reject", "either"].map(count), [1, 1, 0]);
     }
+}
+
+#[test]
+fn the_manual_shows_a_current_operation() {
+    let page = include_str!("../../docs/internals/extending.md");
+    assert!(page.contains(include_str!("../src/workload/operations/services.rs")));
 }

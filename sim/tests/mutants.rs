@@ -14,7 +14,7 @@ use std::time::Duration;
 use symbolon_engine::World as _;
 use symbolon_engine::fleet::{named, quietly};
 use symbolon_engine::shrink::{Bound, Limit};
-use symbolon_sim::hunt::{Catch, hunt};
+use symbolon_sim::hunt::{Catch, Hunt, hunt};
 use symbolon_sim::mutants::{CATALOGUE, CatalogueEntry, Noticed};
 use symbolon_sim::plan::{Plan, What, draw};
 use symbolon_sim::simulation::World;
@@ -52,10 +52,18 @@ fn every_planted_bug_is_caught() {
     });
 }
 
+/// Runs the plan that was shrunk from a seed, if the mutant has one.
+fn replay_shrunk(member: &CatalogueEntry) -> Option<Hunt> {
+    let found = format!("sim/tests/shrunk/{}.toml", member.name);
+    let plan = Plan::parse(&found, &std::fs::read_to_string(format!("{ROOT}/{found}")).ok()?).unwrap();
+    let catch = symbolon_engine::hunt::noticed(&member.world(), &plan).map(|failure| Catch { found, plan, failure });
+    Some(Hunt { catch, runs: 1, spent: Duration::ZERO })
+}
+
 fn assert_caught(members: impl Iterator<Item = &'static CatalogueEntry>) {
     let (mut missed, mut obscure) = (Vec::new(), Vec::new());
     for member in members {
-        let hunt = quietly(|| hunt(member, None, BUDGET));
+        let hunt = quietly(|| replay_shrunk(member).unwrap_or_else(|| hunt(member, None, BUDGET)));
         let check = hunt.catch.as_ref().map(|catch| catch.failure.check);
         println!("{:<26} {check:?} after {} runs, {:?}", member.name, hunt.runs, hunt.spent);
         match hunt.catch {

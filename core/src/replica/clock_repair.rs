@@ -89,9 +89,10 @@ impl Replica {
     /// Treats the database as lost if a fast clock has deleted entries that a peer still has. The node then serves only
     /// after such a peer has confirmed its state.
     fn fetch_deleted_entries(&mut self) {
+        // A peer that has never purged may share a slow clock, because no purge mark contradicts it.
         let is_intact = |peer: &Peer| {
             peer.confirms_clock()
-                && peer.purge_mark().is_some_and(|mark| !self.is_premature(mark))
+                && peer.purge_mark().is_some_and(|mark| mark > Wall(0) && !self.is_premature(mark))
                 && self.journal.head().mark_of(peer.node).is_none()
         };
         let is_needed = self.is_premature(self.journal.deleted_until()) && !self.journal.has_failed();

@@ -11,6 +11,7 @@ use crate::workload::{APPS, CALLERS, Operation, USERS};
 const PURPOSE: u64 = 73;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
 const SETUP_MS: [u64; 2] = [700, 2_800];
+const FIRST_MS: u64 = 1_300;
 /// More than the smaller tables and quotas allow.
 const BURST: u32 = 110;
 
@@ -21,6 +22,12 @@ pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
     let first = (0..nodes).find(|node| plan.is_current(*node as usize)).unwrap_or_default();
     let populate = Perform { name: "populate".into(), ..Perform::default() };
     let mut steps = Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first, populate.clone().into())));
+    if is_turmoil {
+        // Nothing can excuse a refusal yet, so this procedure must complete.
+        let all = Operation::procedures();
+        let procedure = &all[rng.at(3).below(all.len() as u64) as usize];
+        steps.push(step(FIRST_MS, first, mix.step(procedure, rng.at(4)).into()));
+    }
     let total_ms: u64 = windows.iter().map(|window| window.end - window.start).sum();
     let count = rng.at(1).between(70, 130);
     for (index, window) in windows.iter().enumerate() {
@@ -81,6 +88,7 @@ impl Mix {
             let permille = match operation.is_routine {
                 _ if operation.needs_http && !is_turmoil => 0,
                 _ if operation.duration_ms > 0 => 100,
+                _ if Operation::procedures().iter().any(|it| it.name == operation.name) => share / 2,
                 _ if !fits(operation.users, &users) || !fits(operation.apps, &apps) => share / 2,
                 true => 800,
                 // An operation for one particular user or app fits few seeds.

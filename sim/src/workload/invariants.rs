@@ -146,7 +146,7 @@ impl Case<'_> {
 
     /// Whether the manual's table of unreachable peers may explain a 503.
     fn may_wait_for_peers(&self) -> bool {
-        if self.terms.needs_peers || !self.plan.is_current(self.at.node) {
+        if self.terms.needs_peers || !self.plan.is_current(self.at.node) || self.model.may_replace_keys(self.at) {
             return true;
         }
         let (faults, profile, gossip) = (&self.model.conditions, &self.plan.weather, self.plan.gossip.config());

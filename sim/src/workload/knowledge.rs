@@ -46,6 +46,10 @@ impl Footprint {
         self.writers.is_empty() && self.entries.is_empty()
     }
 
+    pub fn removes_keys(&self) -> bool {
+        self.before.wrapping.keys.iter().any(|key| self.after.wrapping.keys.iter().all(|kept| kept.id != key.id))
+    }
+
     /// `is_gone` reports whether an entry with this expiry can no longer arrive.
     pub fn received_by(&self, view: &View, is_gone: impl Fn(Wall, &EntryId) -> bool) -> Received {
         let has_entry = |(expiry, id, value)| {

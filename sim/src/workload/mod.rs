@@ -59,8 +59,10 @@ impl Workload {
         let mut outcome = Ok(());
         for _ in 0..step.times.unwrap_or(1) {
             let client = Client::new(self.clone(), connection.clone(), node, &step);
+            self.model().operations += u64::from(step.name != "populate");
             outcome = (step.operation().run)(&client).await;
             let mut model = self.model();
+            model.is_populated |= model.operations == 0 && outcome.is_ok();
             let label = outcome.as_ref().map_or_else(Stop::label, |()| "succeeded");
             model.tally.add("outcome", &format!("{} {label}", step.name));
             if let Err(Stop::Malformed(problem)) = &outcome {

@@ -23,6 +23,9 @@ const MARGIN_MS: u64 = 12_000;
 /// An idle node notices a corrected clock within this time.
 const NOTICE_MS: u64 = 2_500;
 
+/// All processes have started by this time.
+const STARTUP_MS: u64 = 200;
+
 /// Which credentials of a scope a request revokes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
@@ -124,6 +127,11 @@ pub(super) struct Model {
     pub version: u64,
     pub serial: u64,
     pub is_started: bool,
+    /// How many operations have begun, apart from `populate`, and whether that one completed before them.
+    pub operations: u64,
+    pub is_populated: bool,
+    /// Whether all nodes run this release with an audit log, on a reliable network.
+    is_uniform: bool,
     /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
     has_renewals: bool,
 }
@@ -135,7 +143,10 @@ fn get(received: &[Received], event: usize) -> Received {
 impl Model {
     pub fn new(plan: &Plan, tally: Tally) -> Model {
         let node = |node| Node { is_older: !plan.is_current(node), is_leaving: !plan.heals(node), ..Node::default() };
-        Model { nodes: (0..plan.nodes.len()).map(node).collect(), tally, ..Model::default() }
+        let is_uniform = plan.sqlite
+            && plan.weather == Default::default()
+            && (0..plan.nodes.len()).all(|node| plan.is_current(node));
+        Model { is_uniform, nodes: (0..plan.nodes.len()).map(node).collect(), tally, ..Model::default() }
     }
 
     pub fn has_older_member(&self) -> bool {
@@ -283,6 +294,18 @@ impl Model {
     /// Whether all clocks are right, and the node has had the time to repair the effects of a wrong one.
     pub fn has_right_clocks(&self, at: &Standpoint) -> bool {
         !at.doubts_clock && !self.conditions.has_clock_fault_since(at.began_ms.saturating_sub(NOTICE_MS))
+    }
+
+    /// Whether the node may be replacing its wrapping keys. It reports that only once the change is durable.
+    pub fn may_replace_keys(&self, at: &Standpoint) -> bool {
+        let mut pending =
+            self.events.iter().enumerate().filter(|(event, _)| get(&at.received, *event) != Received::Yes);
+        pending.any(|(_, event)| event.footprint.as_ref().is_some_and(Footprint::removes_keys))
+    }
+
+    /// Whether one operation has had a healthy, populated cluster to itself so far.
+    pub fn is_undisturbed(&self) -> bool {
+        self.is_uniform && self.operations == 1 && self.is_populated && self.conditions.changed_ms() < STARTUP_MS
     }
 
     pub fn verdict(&self, credential: &Credential, at: &Standpoint) -> Verdict {

@@ -133,5 +133,6 @@ impl Credential {
 }
 
 pub(super) fn has_no_role(user: &str) -> Condition {
-    !is_member(user, ADMINS) & !is_member(user, HELPERS)
+    // Each sign-in at the directory can assign the help desk role.
+    !is_member(user, ADMINS) & !is_member(user, HELPERS) & (Condition::from(user != EMPLOYEE) | UNKNOWN)
 }

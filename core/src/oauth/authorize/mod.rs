@@ -269,7 +269,9 @@ impl AuthorizationRequest<'_> {
             return !self.params.must_ask && self.params.max_age_s.is_none();
         }
         let age_s = self.on.now.wall.seconds().saturating_sub(session.authenticated.seconds());
-        let must_ask = self.params.must_ask || self.params.max_age_s.is_some_and(|most_s| age_s > most_s);
+        // `max_age=0` is equivalent to `prompt=login` (OpenID Connect Core, section 3.1.2.1).
+        let must_ask =
+            self.params.must_ask || self.params.max_age_s.is_some_and(|most_s| most_s == 0 || age_s > most_s);
         !must_ask || self.proves_sign_in(session)
     }
 

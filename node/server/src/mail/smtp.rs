@@ -6,7 +6,7 @@ mod probe;
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -15,7 +15,7 @@ use base64::engine::general_purpose::STANDARD;
 use mail_send::smtp::AssertReply;
 use mail_send::smtp::message::Parameters;
 use mail_send::{Credentials, SmtpClient};
-use rustls::ClientConfig;
+use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::ServerName;
 use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, AUTH_XOAUTH2, EXT_SMTP_UTF8, EXT_START_TLS, EhloResponse, Response};
 use tokio_rustls::TlsConnector;
@@ -80,6 +80,8 @@ pub struct SmtpRelay {
     tokens: Option<TokenSource>,
     /// The name by which this node introduces itself (`EHLO`).
     name: String,
+    /// An open connection that replaces TCP for the next mail.
+    stream: Mutex<Option<Box<dyn Stream>>>,
 }
 
 impl SmtpRelay {
@@ -89,6 +91,14 @@ impl SmtpRelay {
     /// # Errors
     /// A file cannot be used.
     pub fn of(settings: &Settings) -> Result<Option<Arc<dyn Relay>>, MailError> {
+        SmtpRelay::over(settings, None)
+    }
+
+    /// Like [`SmtpRelay::of`], but with a stream, the relay sends its first mail there and loads no CA files.
+    ///
+    /// # Errors
+    /// A file cannot be used.
+    pub fn over(settings: &Settings, stream: Option<Box<dyn Stream>>) -> Result<Option<Arc<dyn Relay>>, MailError> {
         let config::MailSettings { server, from, user, password_file, password, ca, ca_pem, is_plain, oauth: _ } =
             &settings.mail;
         let (Some(at), Some(from)) = (server.clone(), from.clone()) else { return Ok(None) };
@@ -100,13 +110,25 @@ impl SmtpRelay {
         };
         let tls = match ca_pem {
             Some(text) => tls::for_pem("mail.ca", text).map_err(MailError::Ca)?,
+            None if stream.is_some() => Arc::new(tls::with_pinning("mail.ca", RootCertStore::empty(), Vec::new())?),
             None => tls::for_mail(ca.as_deref())?,
         };
         let has_ca = ca.is_some() || ca_pem.is_some();
         let name = introduction(&settings.issuer);
         let (user, is_plain) = (user.clone(), *is_plain);
         let tokens = TokenSource::of(settings)?;
-        Ok(Some(Arc::new(SmtpRelay { at, from, user, password, tls, has_ca, is_plain, tokens, name })))
+        Ok(Some(Arc::new(SmtpRelay {
+            at,
+            from,
+            user,
+            password,
+            tls,
+            has_ca,
+            is_plain,
+            tokens,
+            name,
+            stream: stream.into(),
+        })))
     }
 
     /// Sends one mail. Returns the last reply of the server.
@@ -160,13 +182,22 @@ impl SmtpRelay {
         }
     }
 
-    async fn connect(&self) -> Result<(Client, EhloResponse<String>), Unsent> {
+    /// Returns a connection, and whether the server is on this machine.
+    async fn dial(&self) -> Result<(Box<dyn Stream>, bool), Unsent> {
+        if let Some(stream) = self.stream.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            return Ok((stream, true));
+        }
         let (host, port) = (self.at.host.as_str(), self.at.port);
         let connecting = tokio::time::timeout(COMMAND_TIMEOUT, tcp::connect((host, port)));
         let stream = connecting.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
         let stream = stream.map_err(|problem| self.away(&format!("cannot be reached: {problem}")))?;
         let is_near = stream.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
-        let mut client: Client = client(Box::new(stream));
+        Ok((Box::new(stream), is_near))
+    }
+
+    async fn connect(&self) -> Result<(Client, EhloResponse<String>), Unsent> {
+        let (stream, is_near) = self.dial().await?;
+        let mut client: Client = client(stream);
         if self.at.is_tls {
             client = self.secure(client).await?;
             self.hear_greeting(&mut client).await?;

@@ -5,8 +5,9 @@ use symbolon_core::login::{ConfirmEmailChange, ForgotPassword, ReadEmailLink, Re
 
 use super::links::LINK;
 use super::*;
+use crate::worlds::turmoil_mode::MailFault;
 
-/// How long the mail server defers messages, and the time until a node has tried each of them again.
+/// How long the mail server fails, and the time until a node has tried each of them again.
 const OUTAGE_MS: u64 = 12_000;
 const RETRY_MS: u64 = 61_000;
 
@@ -23,7 +24,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .users(LOCAL_USERS),
     Operation {
         duration_ms: OUTAGE_MS + RETRY_MS,
-        ..operation("mail-outage", 2, "the mail server defers messages", |cx| Box::pin(outage(cx))).over_http()
+        ..operation("mail-outage", 2, "the mail server fails while USER requests a link", |cx| Box::pin(outage(cx)))
+            .users(&["jan", "jana"])
+            .over_http()
     },
 ];
 
@@ -121,13 +124,26 @@ async fn forget_password(cx: &Client) -> Outcome {
 /// The queue is in memory, and this operation ends with it when the node stops.
 async fn outage(cx: &Client) -> Outcome {
     let server = cx.gateway().outside(cx.node);
-    if server.set_mail_outage(true) {
+    if server.mail_fault().is_some() {
         return Err(Stop::Skipped("the mail server is already failing".into()));
     }
+    let fault = cx.one_of(&[MailFault::Unconfirmed, MailFault::Defers(cx.one_of(&["EHLO", "AUTH", "RCPT", "."]))]);
+    *server.mail_fault() = Some(fault);
+    let earlier = server.mail_attempts().clone();
+    let requested = forget_password(cx).await;
     cx.gateway().sleep(OUTAGE_MS).await;
-    server.set_mail_outage(false);
-    let deferred = server.deferred_mails();
+    *server.mail_fault() = None;
+    let attempts = |of: &_, all: &[_]| all.iter().filter(|it| Arc::ptr_eq(it, of)).count();
+    // Later attempts have longer pauses, and test messages are not queued.
+    let mut failed = server.mail_attempts().clone();
+    failed.retain(|message| attempts(message, &earlier) == 0 && message.text.contains("/ui/link/"));
     cx.gateway().sleep(RETRY_MS).await;
-    let is_waiting = server.deferred_mails().iter().any(|attempt| deferred.contains(attempt));
-    verify(!is_waiting, "an email is not sent again a minute after a temporary failure")
+    let mut counts = failed.iter().map(|message| attempts(message, &server.mail_attempts()));
+    match fault {
+        MailFault::Defers(_) => {
+            verify(counts.all(|count| count > 1), "a deferred email is not sent again after a minute")?
+        }
+        MailFault::Unconfirmed => verify(counts.all(|count| count == 1), "an unconfirmed email is sent again")?,
+    }
+    tolerate(requested)
 }

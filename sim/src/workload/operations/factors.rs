@@ -94,10 +94,15 @@ async fn add_authenticator(cx: &Client) -> Outcome {
     let links = (cx.expects(has_factor(user)) != Some(false)).then(|| created_links(user));
     let request = cx.with(&session).sets(has_factor(user), true).revokes([sessions(user)]).may_revoke(links);
     for code in request.may_revoke([recovery_codes(user)]).send(send).await?.iter().take(6) {
-        let scopes = [identity(user), factors(user), recovery_codes(user)];
+        let scopes = [identity(user), factors(user), account_factors(cx), recovery_codes(user)];
         cx.issue(RECOVERY_CODE.of(user, code.as_str()).ends_with(scopes).needs(is_active(user)));
     }
     Ok(())
+}
+
+/// The factors of the account that has the user's name on this node. Another node may have another account.
+fn account_factors(cx: &Client) -> Scope {
+    factors(&format!("{:?}", cx.snapshot().view.user(cx.user).map(|user| user.sub)))
 }
 
 fn recovery_codes(user: &str) -> Scope {
@@ -124,7 +129,11 @@ async fn use_passkey(cx: &Client) -> Outcome {
     };
     cx.with(&session).send(send).await?;
     cx.issue(
-        PASSKEY.of(cx.user, "").with(key).ends_with([identity(cx.user), factors(cx.user)]).needs(is_active(cx.user)),
+        PASSKEY
+            .of(cx.user, "")
+            .with(key)
+            .ends_with([identity(cx.user), factors(cx.user), account_factors(cx)])
+            .needs(is_active(cx.user)),
     );
     Ok(())
 }
@@ -135,8 +144,8 @@ async fn reset(cx: &Client) -> Outcome {
     // An older member's reset does not cover concurrent changes of the factors.
     let request = admin.request().revokes(signed_out(user));
     let request = match cx.has_older_member() {
-        true => request.sets(has_factor(user), None).may_revoke([factors(user)]),
-        false => request.sets(has_factor(user), false).revokes([factors(user)]),
+        true => request.sets(has_factor(user), None).renews(factors(user)),
+        false => request.sets(has_factor(user), false).replaces([factors(user)]).revokes([account_factors(cx)]),
     };
     request.send(admin.change(ResetFactors { name: user.into() }, route)).await
 }

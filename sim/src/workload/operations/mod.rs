@@ -16,6 +16,7 @@ mod procedures;
 mod providers;
 mod provisioning;
 mod saml;
+mod services;
 mod sessions;
 mod sites;
 mod users;
@@ -56,6 +57,7 @@ const FEATURES: &[&[Operation]] = &[
     providers::OPERATIONS,
     provisioning::OPERATIONS,
     saml::OPERATIONS,
+    services::OPERATIONS,
     sessions::OPERATIONS,
     sites::OPERATIONS,
     users::OPERATIONS,
@@ -108,6 +110,10 @@ const fn operation(
 impl Operation {
     pub fn all() -> impl Iterator<Item = &'static Operation> {
         FEATURES.iter().copied().flatten()
+    }
+
+    pub fn procedures() -> &'static [Operation] {
+        procedures::OPERATIONS
     }
 
     pub fn named(name: &str) -> Option<&'static Operation> {

@@ -140,7 +140,7 @@ fn authenticated(app: &str, secret: &str, path: &str, form: &str) -> Outcome<(Ht
     Ok((HttpRequest { authorization, ..post_encoded(path, form) }, presentation))
 }
 
-async fn tokens(cx: &Client, app: &str, form: &str) -> Outcome<Value> {
+pub(super) async fn tokens(cx: &Client, app: &str, form: &str) -> Outcome<Value> {
     let (request, presentation) = authenticated(app, SECRET, "/token", form)?;
     let reply = if cx.is_http() {
         cx.send(request).await?.json()?

@@ -17,8 +17,8 @@
 //!
 //! A line with `<<a|b>>` runs once for each alternative. Expectations follow a request, each after ` ; `: `fails STATUS`
 //! (first), `has TEXT`, `lacks TEXT`, `shows TEXT`, and `NAME BEFORE...AFTER`, which sets a variable. Faults and other
-//! operations can cause refusals, so a refusal, or a failed `shows`, only ends the procedure. The coverage test
-//! requires each procedure to complete on a healthy cluster.
+//! operations can cause refusals, so a refusal, or a failed `shows`, fails the run only before the first of those.
+//! Afterwards it ends the procedure.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -67,6 +67,33 @@ procedures! {
     "use-enrollment" "a policy makes new users set up a second factor",
     "register-app" "an app registers itself, and a script signs a user in",
     "use-grants" "apps use pushed requests, assertions and token exchange",
+    "use-claims" "an app receives the claims of its scopes",
+    "use-exchange" "a service introspects and exchanges tokens",
+    "use-consent" "a user approves and denies the requests of apps",
+    "use-sessions" "two users share a browser, and an app signs them out",
+    "use-proxy" "a proxy checks requests for a protected site",
+    "use-ldap" "an LDAP app and a user see only their own entries",
+    "use-saml" "a SAML app requests assertions",
+    "use-mcp" "an MCP client connects and is blocked",
+    "use-realm" "an app receives tokens in Keycloak's format",
+    "use-provider" "a user's profile and groups follow a provider",
+    "misuse-requests" "an app sends invalid authorization requests",
+    "misuse-provider" "users present invalid provider responses and link accounts",
+    "misuse-factors" "a user tries to skip the second factor",
+    "limit-tokens" "an API token is limited by its role and its owner",
+    "withhold-grants" "an API token attempts changes that require a grant",
+    "assist-user" "the help desk revokes an app password and sends a link",
+    "reserve-names" "an administrator renames a user and a group, and reuses their names",
+    "patch-objects" "a script patches objects and pages through lists",
+    "invite-visitors" "visitors use up an invitation link",
+    "email-links" "a user receives links by email and changes the address",
+    "replace-app" "an administrator rotates an app's secret and recreates the app",
+    "search-audit-log" "an administrator filters and exports the audit log",
+    "repeat-import" "an administrator repeats an import after local changes",
+    "import-hashes" "an administrator imports hashes, and their first use upgrades them",
+    "keep-manual-edits" "a pipeline applies a configuration after an administrator's changes",
+    "adopt-objects" "two configurations adopt, move and remove objects",
+    "guard-settings" "a script tests invalid settings and changes a provider's issuer",
 }
 
 /// Some pages wait 10 seconds for a peer.
@@ -100,6 +127,9 @@ async fn run(cx: &Client, text: &'static str) -> Outcome {
                 run.variables.iter().rfold(line, |line, (name, value)| line.replace(&format!("${name}"), value));
             Box::pin(run.line(&line)).await.map_err(|stop| match stop {
                 Stop::Malformed(why) => Stop::Malformed(format!("line {number}: {why}")),
+                Stop::Refused(why) if cx.workload.model().is_undisturbed() => {
+                    Stop::Malformed(format!("line {number}: {why}"))
+                }
                 Stop::Refused(why) => Stop::Refused(format!("line {number}: {why}")),
                 other => other,
             })?;

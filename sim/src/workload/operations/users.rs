@@ -96,6 +96,7 @@ async fn disable(cx: &Client) -> Outcome {
     let route = api(format!("{method} users/{user}/disabled"), Value::Null).or_page(format!("people/{user}/{page}"));
     let ended = signed_out(user).into_iter().chain([account(user)]).filter(|_| disabled);
     let request = admin.request().changes(is_disabled(user), disabled).revokes(ended);
+    let request = request.may_revoke([account(user), app_passwords(user)].into_iter().filter(|_| !disabled));
     request.send(admin.change(SetDisabled { name: user.into(), disabled }, route)).await
 }
 

@@ -72,7 +72,7 @@ async fn run(place: &Arc<Place>, weather: Arc<NetworkFaults>, peers: &[PeerInfo]
         branding: Branding::default(),
         office: None,
         issuer_place: IssuerPlace::default(),
-        settings: None,
+        settings: place.settings.clone().map(Box::new),
     };
     let listener = CountingListener(listener, place.tally.clone());
     let node = Node::start_on(listener, setup, ports(place.clone(), weather, net)).await?;

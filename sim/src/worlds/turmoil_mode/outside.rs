@@ -3,16 +3,18 @@
 use std::collections::BTreeSet;
 use std::future::ready;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use symbolon_core::ask::{Attested, Inquiry};
-use symbolon_server::config::MailSettings;
+use symbolon_server::config::{MailSettings, Settings};
 use symbolon_server::mail::message::Message;
 use symbolon_server::runtime::ports::{
     AcceptError, Acceptor, Connector, Directory, Mail, Pending, PendingBatch, Relay, Survey, Unsent, VerifiedTicket,
 };
 
+use super::config_file;
+use super::smtp::{self, MailFault};
 use crate::plan::Plan;
 use crate::scripts::{DirectoryState, ticket_owner};
 
@@ -22,16 +24,16 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(300);
 /// Accepts and stores everything that one node sends to other servers.
 #[derive(Default)]
 pub struct Outside {
-    mails: Mutex<Vec<Arc<Message>>>,
+    mails: Arc<Mutex<Vec<Arc<Message>>>>,
     mail_accounts: Mutex<Vec<(String, String)>>,
     logout_tokens: Mutex<Vec<String>>,
     directory: Mutex<DirectoryState>,
     surveys: AtomicU64,
     has_keytab: AtomicBool,
-    has_mail_outage: AtomicBool,
-    /// The messages whose latest attempt was deferred, each with the number of that attempt.
-    deferred: Mutex<Vec<(u64, Arc<Message>)>>,
-    mail_attempts: AtomicU64,
+    /// Without these, messages arrive at once instead of over SMTP.
+    smtp: Option<Arc<Settings>>,
+    mail_fault: Mutex<Option<MailFault>>,
+    mail_attempts: Mutex<Vec<Arc<Message>>>,
     /// Whether rechecks run only on request, and the directory's faults affect only them.
     has_manual_rechecks: bool,
 }
@@ -47,7 +49,8 @@ impl Drop for DirectoryFault<'_> {
 
 impl Outside {
     pub(super) fn new(plan: &Plan) -> Outside {
-        Outside { has_manual_rechecks: plan.has_workload(), ..Outside::default() }
+        let smtp = plan.has_workload().then(|| Arc::new(config_file::read("node", &smtp::ACCOUNT)));
+        Outside { smtp, has_manual_rechecks: plan.has_workload(), ..Outside::default() }
     }
 
     /// `None` if the directory has another fault.
@@ -55,14 +58,12 @@ impl Outside {
         (self.directory() == DirectoryState::Normal).then(|| self.set_directory(state)).map(|()| DirectoryFault(self))
     }
 
-    /// Makes the mail server defer messages, or accept them again. Returns the previous setting.
-    pub(crate) fn set_mail_outage(&self, is_failing: bool) -> bool {
-        self.has_mail_outage.swap(is_failing, Ordering::Relaxed)
+    pub(crate) fn mail_fault(&self) -> MutexGuard<'_, Option<MailFault>> {
+        self.mail_fault.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The deferred attempts that the node has not repeated.
-    pub(crate) fn deferred_mails(&self) -> Vec<u64> {
-        self.deferred.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|(attempt, _)| *attempt).collect()
+    pub(crate) fn mail_attempts(&self) -> MutexGuard<'_, Vec<Arc<Message>>> {
+        self.mail_attempts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Removes and returns the mails that arrived since the last call.
@@ -86,8 +87,8 @@ impl Outside {
     /// The connector for a node that starts.
     pub(super) fn connector(self: Arc<Self>) -> Arc<dyn Connector> {
         self.mail_accounts.lock().unwrap_or_else(PoisonError::into_inner).clear();
-        self.deferred.lock().unwrap_or_else(PoisonError::into_inner).clear();
-        self.set_mail_outage(false);
+        self.mail_attempts().clear();
+        *self.mail_fault() = None;
         self
     }
 
@@ -124,14 +125,16 @@ impl Mail for Outside {
     }
 
     fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>> {
-        let mut deferred = self.deferred.lock().unwrap_or_else(PoisonError::into_inner);
-        deferred.retain(|(_, earlier)| !Arc::ptr_eq(earlier, &message));
-        if self.has_mail_outage.load(Ordering::Relaxed) {
-            deferred.push((self.mail_attempts.fetch_add(1, Ordering::Relaxed), message));
-            return Box::pin(ready(Err(Unsent { is_final: false, problem: "451 try again later".into() })));
-        }
-        self.mails.lock().unwrap_or_else(PoisonError::into_inner).push(message);
-        Box::pin(ready(Ok("250 OK".into())))
+        let (settings, mails, fault) = (self.smtp.clone(), self.mails.clone(), *self.mail_fault());
+        self.mail_attempts().push(message.clone());
+        Box::pin(async move {
+            let (result, is_delivered) = match settings {
+                Some(settings) => smtp::send(&settings, message.clone(), fault).await,
+                None => (Ok("250 OK".into()), true),
+            };
+            mails.lock().unwrap_or_else(PoisonError::into_inner).extend(is_delivered.then_some(message));
+            result
+        })
     }
 }
 

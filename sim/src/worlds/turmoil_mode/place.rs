@@ -10,11 +10,11 @@ use symbolon_core::state::View;
 use symbolon_core::time::Wall;
 use symbolon_engine::Reseed;
 use symbolon_server::cluster::link::Links;
+use symbolon_server::config::Settings;
 use symbolon_server::runtime::handle::Handle;
 use symbolon_server::runtime::node::NodeError;
 use tokio::sync::watch;
 
-use super::crypto;
 use super::disk::TurmoilDisk;
 use super::drawn::Drawn;
 use super::keyring::Keyring;
@@ -22,6 +22,7 @@ use super::outside::Outside;
 use super::record::Record;
 use super::sessions::{self, Register};
 use super::sqlite::SqliteDisk;
+use super::{config_file, crypto};
 use crate::coverage::Tally;
 use crate::plan::{KeyedRng, Plan};
 use crate::worlds::core_mode::{self, crypto::Source};
@@ -32,6 +33,7 @@ use crate::worlds::simulated::{self, Clock};
 pub(super) struct Place {
     pub index: usize,
     pub config: Arc<Config>,
+    pub settings: Option<Settings>,
     pub crypto: Crypto,
     pub source: Arc<Source>,
     pub chance: Drawn,
@@ -92,10 +94,15 @@ impl Place {
         if keyring.has_port() {
             config.link_address = sessions::address(&config.name);
         }
+        let settings = plan.has_workload().then(|| config_file::read(&config.name, &[]));
+        if let Some(settings) = &settings {
+            config = config_file::apply(settings, config);
+        }
         let sqlite = plan.sqlite.then(|| SqliteDisk::new(index, record.clone()));
         Place {
             index,
             config: Arc::new(config),
+            settings,
             keys: Mutex::new(IdentityKeys::generate(&crypto)),
             crypto,
             source,

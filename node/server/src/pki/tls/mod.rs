@@ -270,7 +270,7 @@ pub(crate) fn for_pem(key: &'static str, text: &str) -> Result<Arc<ClientConfig>
     with_pinning(key, roots, pinned).map(Arc::new).map_err(|problem| problem.to_string())
 }
 
-fn with_pinning(
+pub(crate) fn with_pinning(
     key: &'static str,
     roots: RootCertStore,
     pinned: Vec<CertificateDer<'static>>,
