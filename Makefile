@@ -123,7 +123,7 @@ fuzz: tools ## fuzz the parsers: make fuzz TIME=60 [TARGETS="message form"] [KEE
 	@KEEP='$(call on,$(KEEP))' .ci/fuzz $(or $(TIME),60) $(TARGETS)
 
 .PHONY: replay
-replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=38`))) ## replay a seed or a scenario and print its timeline: make replay SEED=38 [WORLD=] [PROFILE=release]
+replay: $(if $(SEED),tools,$(if $(filter replay,$(MAKECMDGOALS)),$(error a seed is missing, as in `make replay SEED=91`))) ## replay a seed or a scenario and print its timeline: make replay SEED=91 [WORLD=] [PROFILE=release]
 	$(BUILD)
 	$(SIM) replay $(SEED) $(call flag,world,$(WORLD))
 

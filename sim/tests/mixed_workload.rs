@@ -37,7 +37,7 @@ fn a_verdict_follows_what_the_node_has_received() {
     let plan = plan(
         "{ at = '1s', on = 'n1', do = { perform = 'populate' } },
         { at = '3s', do = { partition = [['n1'], ['n2']] } },
-        { on = 'n1', do = { perform = 'delete-user', user = 'jan' } },
+        { on = 'n1', do = { perform = 'disable-user', user = 'jan' } },
         { do = { wait = '1s' } },
         { on = 'n2', do = { perform = 'sign-in', user = 'jan' } },
         { on = 'n1', refused = true, do = { perform = 'sign-in', user = 'jan' } },",

@@ -134,7 +134,7 @@ impl KnownWrites {
     /// Compares for equality, so that a forged record cannot include writes that are yet to be made.
     pub(super) fn include(&self, mut writes: impl Iterator<Item = Dot>) -> bool {
         let names = Names::from_bytes(&self.0).unwrap_or_default();
-        writes.all(|dot| names.0.get(dot.replica) >= dot.seq)
+        writes.all(|dot| names.0.get(dot.replica) == dot.seq)
     }
 }
 

@@ -121,12 +121,10 @@ impl View {
     /// Returns true if something was revoked: a cutoff of its subjects is known here, and was not `known` when it was issued.
     pub fn voids(&self, subjects: &[Subject<'_>], known: &KnownCutoffs) -> bool {
         subjects.iter().enumerate().any(|(place, subject)| {
-            let names = self.names(*subject);
-            names.is_some_and(|names| {
-                known
-                    .0
-                    .get(place)
-                    .is_none_or(|known| !known.0.covers(&names.0) || self.has_awaited_mark(*subject, known))
+            let Some(names) = self.names(*subject) else { return false };
+            known.0.get(place).is_none_or(|known| {
+                !known.0.covers(&names.0)
+                    || names.0.iter().any(|(author, _)| self.has_awaited_mark(*subject, known, author))
             })
         })
     }
@@ -147,7 +145,7 @@ impl View {
         let names = self.names(Subject::User(user)).unwrap_or_default();
         let authors = [own, ReplicaId { node: FIRST_FACTOR_AUTHOR, ..own }];
         // The mark of this cutoff must not count as an awaited one.
-        of_user.0 = of_user.0.iter().filter(|(name, _)| *name != awaiting(own)).collect();
+        of_user.0 = of_user.0.iter().filter(|(name, _)| !authors.map(awaiting).contains(name)).collect();
         for (author, number) in names.0.iter().filter(|(author, _)| authors.contains(author)) {
             of_user.0.raise(author, number);
         }

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use super::api_token::ALL_TOKENS;
 use super::{AppPassword, Collection, KnownWrites, Value, View, status};
 use crate::codec;
-use crate::crdt::{Cell, Dot, Sibling};
+use crate::crdt::{Cell, Dot, Op, Sibling};
 use crate::time::Wall;
 
 /// The most replaced writes that a credential records, which limits the size of cookies.
@@ -80,9 +80,8 @@ impl View {
 
     /// The latest writes that are no longer live, but that a concurrent [`View::app_passwords_mark`] can preserve.
     fn replaced_writes(&self, mark: Mark<'_>) -> Vec<Dot> {
-        let (collection, id) = mark.cell();
-        let cell = self.cell(collection, &id).filter(|_| matches!(mark, Mark::User(_)));
-        let mut replaced: Vec<_> = cell.into_iter().flat_map(Cell::ops).filter(|op| op.value.is_none()).collect();
+        let Mark::User(_) = mark else { return Vec::new() };
+        let mut replaced: Vec<_> = self.mark_history(mark).iter().filter(|op| op.value.is_none()).collect();
         replaced.sort_unstable_by_key(|op| op.hlc);
         replaced.iter().rev().take(MAX_REPLACED).map(|op| op.dot).collect()
     }
@@ -94,14 +93,26 @@ impl View {
     }
 
     pub(super) fn is_mark_known(&self, mark: Mark<'_>, known: &KnownWrites) -> bool {
-        known.include(self.known_writes(mark).dots().into_iter())
+        let mut writes = self.known_writes(mark).dots().into_iter();
+        match mark {
+            // A preserved write can be older than the one that the credential records for its author.
+            Mark::User(_) => writes
+                .all(|write| known.dots().iter().any(|dot| dot.replica == write.replica && dot.seq >= write.seq)),
+            _ => known.include(writes),
+        }
     }
 
     pub(super) fn is_marked_after(&self, mark: Mark<'_>, issued: Wall) -> bool {
         self.mark_values(mark).any(|sibling| sibling.hlc.wall() > issued && !mark.writes(sibling).is_empty())
     }
 
-    pub(super) fn mark_values(&self, mark: Mark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
+    /// The latest write of each replica, including replaced ones.
+    pub(super) fn mark_history(&self, mark: Mark<'_>) -> &[Op<Value>] {
+        let (collection, id) = mark.cell();
+        self.cell(collection, &id).map_or(&[], Cell::ops)
+    }
+
+    fn mark_values(&self, mark: Mark<'_>) -> impl Iterator<Item = Sibling<&Value>> + use<'_> {
         let (collection, id) = mark.cell();
         self.cell(collection, &id).into_iter().flat_map(Cell::siblings)
     }

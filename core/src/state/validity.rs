@@ -248,7 +248,9 @@ impl Requirements<'_> {
         let cutoffs = self.view.cutoff_names(Subject::User(user));
         let mut counted = cutoffs.0.iter().filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
         let is_known = |(author, number)| match &known {
-            Some(known) => known.0.get(author) >= number,
+            Some(known) => {
+                known.0.get(author) >= number && !self.view.has_awaited_mark(Subject::User(user), known, author)
+            }
             None => Hlc(number).wall() <= created,
         };
         require(counted.all(is_known), Rejection::Revoked)

@@ -23,6 +23,7 @@ impl Check for Verdicts {
             }
             Observation::Judged { token, active, view, wall } => match (flaw(view, token, *wall), *active) {
                 (None, true) | (Some(_), false) => Ok(()),
+                (None, false) if is_issued_during_revocation(view, token) => Ok(()),
                 (None, false) => bail!("token {} is rejected, although it is valid", token.name),
                 (Some(flaw), true) => bail!("token {} is accepted, although {flaw}", token.name),
             },
@@ -62,6 +63,14 @@ pub(super) fn flaw(view: &View, token: &Minted, wall: Wall) -> Option<&'static s
         (view.is_denied(status::CLIENTS, &token.client), "its client was deleted"),
     ];
     flaws.into_iter().find(|(holds, _)| *holds).map(|(_, flaw)| flaw)
+}
+
+/// Whether the issuer had a cutoff without the rest of its change, which revokes the token when it arrives. The `cut`
+/// claim then has a name that belongs to no node.
+fn is_issued_during_revocation(view: &View, token: &Minted) -> bool {
+    let known =
+        claims(&token.token).and_then(|claims| KnownCutoffs::parse(claims["cut"].as_str()?)).unwrap_or_default();
+    known.0.iter().flat_map(|names| names.0.iter()).any(|(author, _)| !view.nodes.contains_key(&author.node))
 }
 
 fn claims(token: &str) -> Option<Value> {

@@ -34,7 +34,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
         .does("A session from a partitioned node outlives the cutoff that revokes it.")
         .breaks(REVOCATION),
     bug("cluster-revocation-expires", Core(ClusterRevocationExpires), BySeeds(1))
-        .does("API tokens become valid again when the cluster's cutoff expires.")
+        .does("Revoking all sessions writes only cutoffs, and no permanent marks.")
         .breaks(REVOCATION),
     bug("consent-revocation-expires", Core(ConsentRevocationExpires), BySeeds(1))
         .does("Consents become valid again when a cutoff expires.")

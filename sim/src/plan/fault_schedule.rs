@@ -282,7 +282,11 @@ impl Schedule {
         self.add(0, Partition { groups: vec![vec![name(0)], (1..self.nodes).map(name).collect()], lasts });
         match rng.at(2).permille(400) {
             true => self.add(0, BootClock { time: BootTime::Shifted(Shift(-(span_ms as i64))), lasts }),
-            false => self.add(0, Restart { yes: Yes }),
+            false if rng.at(4).permille(500) => self.add(0, Restart { yes: Yes }),
+            false => {
+                self.add(0, Restart { yes: Yes });
+                self.steps.push(step(self.at_ms + 500, 0, Kill { yes: Yes, lasts: Some(Span::of_ms(100)) }.into()));
+            }
         }
         self.at_ms += wait_ms;
         if rng.at(3).permille(300) {

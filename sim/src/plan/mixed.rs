@@ -5,7 +5,7 @@ use super::draw::step;
 use super::everyday::pick;
 use super::fault_schedule::draw_faults;
 use super::verb::Perform;
-use super::{Act, KeyedRng, Plan, Span, What};
+use super::{Act, KeyedRng, Plan, Span, Verb, What};
 use crate::workload::{APPS, CALLERS, Operation, USERS};
 
 const PURPOSE: u64 = 73;
@@ -30,9 +30,12 @@ pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
     }
     let total_ms: u64 = windows.iter().map(|window| window.end - window.start).sum();
     let count = rng.at(1).between(70, 130);
+    // A repeated revocation would hide that an earlier one has lapsed.
+    let skip = plan.steps().find(|step| matches!(step.verb, Verb::SkipTime(_))).and_then(|step| step.at);
+    let routine_from = skip.filter(|_| rng.at(5).permille(600));
     for (index, window) in windows.iter().enumerate() {
         let rng = rng.at(2).at(index as u64);
-        let operations = mix.operations(rng);
+        let operations = mix.operations(rng, routine_from.is_some_and(|from| window.start >= from.ms()));
         for number in 0..(count * (window.end - window.start)).div_ceil(total_ms) {
             let rng = rng.at(number);
             let (operation, at_ms) = (pick(rng.at(0), &operations), rng.at(1).between(window.start, window.end));
@@ -105,9 +108,10 @@ impl Mix {
     }
 
     /// The operations of one period: the routine ones, and about half of the others.
-    fn operations(&self, rng: KeyedRng) -> Vec<&'static Operation> {
+    fn operations(&self, rng: KeyedRng, is_routine_only: bool) -> Vec<&'static Operation> {
         let times = |operation: &Operation| match operation.is_routine {
             true => operation.weight,
+            false if is_routine_only => 0,
             false => 3 * operation.weight * usize::from(keyed(rng, operation).permille(500)),
         };
         let mut operations: Vec<_> = self.enabled.iter().flat_map(|it| std::iter::repeat_n(*it, times(it))).collect();

@@ -63,6 +63,8 @@ pub(super) struct Client {
     pub app: &'static str,
     /// The sender of administrative requests.
     pub caller: &'static str,
+    /// False if the step has no `variant`.
+    pub is_varied: bool,
     /// The latest request of this operation.
     pub event: Cell<usize>,
     connection: Connection,
@@ -140,14 +142,36 @@ impl Client {
         let find = |all: &[&'static str], name: &str| all.iter().copied().find(|it| *it == name).unwrap_or_default();
         let (user, app, caller) = (find(USERS, &step.user), find(APPS, &step.app), find(CALLERS, &step.by));
         let (title, rng) = (step.action().title, Cell::new(KeyedRng::of(step.variant, 0)));
-        Client { workload, node, title, user, app, caller, event: Cell::new(0), connection, rng }
+        Client {
+            workload,
+            node,
+            title,
+            user,
+            app,
+            caller,
+            is_varied: step.variant != 0,
+            event: Cell::new(0),
+            connection,
+            rng,
+        }
     }
 
     /// A client whose requests are decided on this view, and change nothing.
     pub fn probe(workload: Workload, node: usize, view: Arc<View>, now: Now) -> Client {
         let connection = Connection::Probe(Probe::new(view, now, crypto(Arc::new(Source::new(now.tick.0)))));
         let (title, rng) = (String::new(), Cell::new(KeyedRng::of(now.tick.0, 0)));
-        Client { workload, node, title, user: "", app: "", caller: "", event: Cell::new(0), connection, rng }
+        Client {
+            workload,
+            node,
+            title,
+            user: "",
+            app: "",
+            caller: "",
+            is_varied: false,
+            event: Cell::new(0),
+            connection,
+            rng,
+        }
     }
 
     pub fn present_now(&self, credential: &Credential) -> Outcome {

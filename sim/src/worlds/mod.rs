@@ -59,7 +59,10 @@ fn undone(plan: &Plan, world: &str, does: impl Fn(&Verb) -> bool) -> Option<Cann
     plan.acts.iter().find_map(|act| match &act.what {
         What::Step(step) if !does(&step.verb) => Some(Cannot {
             line: act.line,
-            problem: format!("`{}` is not supported in {world} mode", step.verb.key()),
+            problem: match &step.verb {
+                Verb::Perform(it) => format!("operation `{}` requires turmoil mode; add `--world turmoil`", it.name),
+                verb => format!("`{}` is not supported in {world} mode", verb.key()),
+            },
         }),
         What::Step(_) | What::Expect(_) => None,
     })

@@ -6,7 +6,7 @@ use super::McpGrant;
 use crate::mutants::{self, Mutant};
 use crate::oauth::claims::{OFFLINE_ACCESS, STANDARD_SCOPES};
 use crate::oauth::{Form, OAuthError};
-use crate::state::{Client, Mark, View};
+use crate::state::{Client, KnownCutoffs, Mark, View};
 
 /// An authorization request of a self-registered client for an MCP server.
 pub(in crate::oauth) struct McpRequest {
@@ -59,7 +59,9 @@ impl McpRequest {
     pub fn consent_entries(&self, view: &View, user: &str) -> BTreeSet<String> {
         let mut hash = blake3::Hasher::new();
         if !mutants::on(Mutant::McpConsentShared) {
-            let known = view.cutoffs(&self.grant.subjects(user)).to_text();
+            let known =
+                KnownCutoffs(self.grant.subjects(user).iter().map(|subject| view.cutoff_names(*subject)).collect())
+                    .to_text();
             hash.update(&self.grant.binding).update(known.as_bytes());
             // The cutoffs expire, which alone would restore the entries from before a revocation.
             let client = &self.grant.server;

@@ -170,8 +170,12 @@ impl Signing {
         let is_first =
             durable.token_key(kid).is_some_and(|key| signing::signing(&self.own, key.algorithm()).is_none());
         let peers = || situation.gossip.peers.values();
+        // A peer behind a one-way link keeps sending, but never receives the key.
+        let overdue = situation.now.wall.before(situation.head.config.gossip.heartbeat * 3);
+        let is_overdue = durable.token_key(kid).is_some_and(|key| key.published < overdue)
+            && peers().all(|peer| peer.stats.failures > 2);
         peers().filter(|peer| peer.is_reachable()).all(knows)
-            && (peers().any(knows) || peers().len() == 0 || (is_first && situation.is_alone()))
+            && (peers().any(knows) || peers().len() == 0 || (is_first && (is_overdue || situation.is_alone())))
     }
 
     /// The version of our record with this node's first key of an algorithm, while the node waits for its peers to know that

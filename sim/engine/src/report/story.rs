@@ -133,7 +133,7 @@ impl Tale<'_> {
 
     /// The name of an entry's node, as the prefix of a sentence.
     fn at_node(&self, entry: &Entry) -> String {
-        format!("{}: ", entry.node.map_or("", |node| self.history.node(node)))
+        entry.node.map_or(String::new(), |node| format!("{}: ", self.history.node(node)))
     }
 
     fn nodes_named(&self, nodes: impl IntoIterator<Item = usize>) -> String {

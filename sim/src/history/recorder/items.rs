@@ -44,7 +44,8 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
                 let about = recorder.entry_subject(entry);
                 let name = recorder.names.name(about).to_owned();
                 recorder.names.replace(&format!("{entry:?}"), &name);
-                let what = recorder.done(|name| format!("end {name}"), about);
+                let verb = if kind == EntryKind::LISTED { "update" } else { "end" };
+                let what = recorder.done(|name| format!("{verb} {name}"), about);
                 recorder.make(node, one, what, vec![about]);
             }
         }

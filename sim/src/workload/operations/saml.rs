@@ -15,7 +15,7 @@ const MULTI_FACTOR: &str = "https://refeds.org/profile/mfa";
 const CLASSES: [&str; 4] = ["", "", MULTI_FACTOR, "urn:oasis:names:tc:SAML:2.0:ac:classes:Password"];
 
 pub(super) const OPERATIONS: &[Operation] =
-    &[operation("saml-sign-in", 4, "USER signs in to APP with SAML", |cx| Box::pin(sign_in(cx)))
+    &[operation("saml-sign-in", 4, "USER or another user signs in to APP with SAML", |cx| Box::pin(sign_in(cx)))
         .routine()
         .users(USERS)
         .apps(&[PAYROLL])];

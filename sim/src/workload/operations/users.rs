@@ -39,7 +39,7 @@ impl Client {
 
     /// The value for a switch: usually the opposite of its present one.
     pub(super) fn toggled(&self, fact: Condition) -> bool {
-        self.expects(fact).is_some_and(|value| !value) != self.once_in(8)
+        self.expects(fact).is_some_and(|value| !value) != (self.once_in(8) && self.is_varied)
     }
 }
 
