@@ -59,10 +59,10 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("no-full-sync", Core(NoFullSync), BySeeds(1))
         .does("A peer that missed purged tombstones gets no full sync, so it receives changes but not removals.")
         .breaks("model: a peer that missed purged tombstones needs a full sync"),
-    bug("vector-commits-early", Core(VectorCommitsEarly), BySeeds(2))
+    bug("vector-commits-early", Core(VectorCommitsEarly), BySeeds(7))
         .does("A delta's version vector is merged when its first part arrives instead of its last.")
         .breaks("model: the version vector advances only after the last part"),
-    bug("parts-as-they-come", Core(PartsAsTheyCome), BySeeds(2))
+    bug("parts-as-they-come", Core(PartsAsTheyCome), BySeeds(7))
         .does(
             "Each part of a delta is merged as it arrives, but the version vector is merged only with the last part.",
         )
@@ -76,13 +76,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("incarnation-kept", Core(IncarnationKept), BySeeds(1))
         .does("A restarted node reuses the incarnation stored on its disk.")
         .breaks("model: every restart begins a new incarnation"),
-    bug("users-file-reimported", Core(UsersFileReimported), BySeeds(1))
+    bug("users-file-reimported", Core(UsersFileReimported), BySeeds(2))
         .does("A node that lost its database imports the users file again when it reaches no peer.")
         .breaks("guarantee: the users file never undoes a deletion or password change"),
-    bug("lost-database-unmarked", Core(LostDatabaseUnmarked), BySeeds(1))
+    bug("lost-database-unmarked", Core(LostDatabaseUnmarked), BySeeds(2))
         .does("A node treats a lost or damaged database as new and serves requests from it.")
         .breaks("guarantee: a lost database is unconfirmed"),
-    bug("restored-database-unmarked", Core(RestoredDatabaseUnmarked), BySeeds(2))
+    bug("restored-database-unmarked", Core(RestoredDatabaseUnmarked), BySeeds(7))
         .does("A restored node serves the state of its backup while its peers are down.")
         .breaks("guarantee: a restored database is unconfirmed"),
     bug(
@@ -92,13 +92,13 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("The old version vector of a delta for a former incarnation confirms a lost database.")
     .breaks("guarantee: only a peer whose own database is confirmed can confirm another"),
-    bug("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(1))
+    bug("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(38))
         .does("Two nodes with unconfirmed databases confirm each other.")
         .breaks("guarantee: only a peer whose own database is confirmed can confirm another"),
-    bug("accept-keeps-keys", Core(AcceptKeepsKeys), BySeeds(57))
+    bug("accept-keeps-keys", Core(AcceptKeepsKeys), BySeeds(59))
         .does("Accepting a database leaves its signing keys and wrapping keys valid.")
         .breaks("guarantee: a restore never reinstates a revoked key"),
-    bug("former-incarnation-acknowledges", Core(FormerIncarnationAcknowledges), BySeeds(2))
+    bug("former-incarnation-acknowledges", Core(FormerIncarnationAcknowledges), BySeeds(7))
         .does("Acknowledgements from a peer's previous incarnation count for its current one.")
         .breaks("model: an acknowledgement applies only to the incarnation that sent it"),
     bug("tombstones-dropped-early", Core(TombstonesDroppedEarly), BySeeds(0))
@@ -140,13 +140,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("boot-time-uncorrected", Core(BootTimeUncorrected), ByPlan(plan!("regressions/booted-with-a-fast-clock")))
         .does("A node that booted with a fast clock rejects requests as stale after the clock is corrected.")
         .breaks("design: time"),
-    bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(6))
+    bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(9))
         .does("Timestamps of other nodes do not advance the hybrid clock.")
         .breaks("design: time"),
     bug("digest-keeps-the-dead", Core(DigestKeepsTheDead), BySeeds(0))
         .does("Values that were replaced stay in the digest.")
         .breaks("design: digests and scrub"),
-    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(367))
+    bug("your-incarnation-ignored", Core(YourIncarnationIgnored), BySeeds(1788))
         .does("A node accepts data that was meant for its previous incarnation.")
         .breaks("protocol: incarnations"),
     bug("presumed-is-said", Core(PresumedIsSaid), BySeeds(0))
@@ -158,7 +158,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("heartbeat-never", Core(HeartbeatNever), BySeeds(3))
         .does("A peer that appears to be in sync is never contacted again.")
         .breaks("design: gossip"),
-    bug("never-skips", Core(NeverSkips), BySeeds(7))
+    bug("never-skips", Core(NeverSkips), BySeeds(13))
         .does("A peer that is known to be in sync is still contacted in every interval.")
         .breaks("design: gossip"),
     bug("backoff-without-end", Core(BackoffWithoutEnd), BySeeds(33))
@@ -170,13 +170,13 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("part-counts-as-answer", Core(PartCountsAsAnswer), ByPlan(plan!("regressions/a-part-is-no-answer")))
         .does("A partial delta from a peer is treated as its complete response.")
         .breaks("design: the state machine"),
-    bug("signature-unchecked", Core(SignatureUnchecked), BySeeds(1))
+    bug("signature-unchecked", Core(SignatureUnchecked), BySeeds(8))
         .does("A frame is accepted without verifying its signature.")
         .breaks("RFC 5652, section 5.6"),
-    bug("nonces-forgotten", Core(NoncesForgotten), BySeeds(2))
+    bug("nonces-forgotten", Core(NoncesForgotten), BySeeds(3))
         .does("A replayed frame is accepted.")
         .breaks("design: envelope"),
-    bug("replay-window-off-by-one", Core(ReplayWindowOffByOne), BySeeds(7))
+    bug("replay-window-off-by-one", Core(ReplayWindowOffByOne), BySeeds(8))
         .does("A frame from the very edge of the replay window is accepted.")
         .breaks("guarantee: frames outside the replay window are rejected"),
     bug("packet-in-clear", Core(PacketInClear), BySeeds(208))
@@ -205,16 +205,16 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("A retired key still verifies logout hints after it was withdrawn.")
     .breaks("guarantee: a withdrawn key verifies nothing"),
-    bug("sign-before-publish", Core(SignBeforePublish), BySeeds(1))
+    bug("sign-before-publish", Core(SignBeforePublish), BySeeds(3))
         .does("A new key is used for signing before caches have had time to fetch it.")
         .breaks("design: tokens and keys"),
     bug("retired-key-revived", Core(RetiredKeyRevived), ByPlan(plan!("regressions/restored-disk-with-retired-key")))
         .does("Keys on a restored disk are used for signing again, even if they were retired.")
         .breaks("guarantee: a restore never reactivates a retired key"),
-    bug("skew-forgotten", Core(SkewForgotten), BySeeds(21))
+    bug("skew-forgotten", Core(SkewForgotten), BySeeds(22))
         .does("A token is rejected if its issuer's clock is ahead.")
         .breaks("RFC 7519, section 4.1.5"),
-    bug("expiry-with-leeway", Core(ExpiryWithLeeway), BySeeds(9))
+    bug("expiry-with-leeway", Core(ExpiryWithLeeway), BySeeds(15))
         .does("An expired token stays valid for the allowed clock skew.")
         .breaks("RFC 7519, section 4.1.4"),
     bug("alg-none-accepted", Core(AlgNoneAccepted), BySeeds(0))
@@ -232,19 +232,19 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("trail-forgotten", Core(TrailForgotten), BySeeds(0))
         .does("A change is not recorded in the audit log.")
         .breaks("guarantee: every change can be traced to its author"),
-    bug("deleted-client-kept", Core(DeletedClientKept), BySeeds(16))
+    bug("deleted-client-kept", Core(DeletedClientKept), BySeeds(32))
         .does("Tokens of a deleted client stay valid.")
         .breaks("guarantee: a deleted client loses all access"),
     bug("answers-behind", Core(AnswersBehind), BySeeds(64))
         .does("A node that has just started validates tokens and sessions before it has received revocations.")
         .breaks("guarantee: a node whose data may be stale neither accepts nor rejects credentials"),
-    bug("strangers-told", Core(StrangersTold), BySeeds(4))
+    bug("strangers-told", Core(StrangersTold), BySeeds(5))
         .does("Any client can introspect any token.")
         .breaks("RFC 7662, section 4"),
     bug("cutoff-unread", Core(CutoffUnread), BySeeds(14))
         .does("Sessions stay valid after their user is signed out everywhere.")
         .breaks("guarantee: signing out everywhere ends all sessions"),
-    bug("ended-session-served", Core(EndedSessionServed), BySeeds(4))
+    bug("ended-session-served", Core(EndedSessionServed), BySeeds(5))
         .does("Codes are issued for a session that has ended.")
         .breaks("guarantee: a signed-out browser gets no more codes or tokens"),
     bug(
@@ -317,10 +317,10 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("minority-uses-majority", Core(MinorityUsesMajority), BySeeds(53))
         .does("A node that has lost most peers still issues codes that need a majority.")
         .breaks("guarantee: a node without a majority redeems the codes that it issues"),
-    bug("refreshed-after-logout", Core(RefreshedAfterLogout), BySeeds(46))
+    bug("refreshed-after-logout", Core(RefreshedAfterLogout), BySeeds(65))
         .does("An app can refresh its tokens after the user has signed out.")
         .breaks("guarantee: signing out ends the access of apps"),
-    bug("refresh-never-spent", Core(RefreshNeverSpent), BySeeds(86))
+    bug("refresh-never-spent", Core(RefreshNeverSpent), BySeeds(370))
         .does("A single-use refresh token can be reused indefinitely.")
         .breaks("RFC 9700, section 4.14.2"),
     bug("retry-is-theft", Core(RetryIsTheft), InWhole(plan!("regressions/refresh-retried")))
@@ -329,7 +329,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("app-rule-unread", Core(AppRuleUnread), BySeeds(65))
         .does("An app admits all users, regardless of its access rule.")
         .breaks("guarantee: an app's access rule is enforced"),
-    bug("app-denial-unread", Core(AppDenialUnread), BySeeds(72))
+    bug("app-denial-unread", Core(AppDenialUnread), BySeeds(74))
         .does("A user who was denied access to an app can still use it.")
         .breaks("guarantee: a denied user cannot use the app"),
     bug("link-without-cutoffs", Core(LinkWithoutCutoffs), ByPlan(plan!("reset-by-mail")))
@@ -396,7 +396,7 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("Introspection reports a token as active to an app that the token's user cannot access.")
     .breaks("guarantee: introspection rejects a denied user's tokens"),
-    bug("new-password-ends-nothing", Core(NewPasswordEndsNothing), BySeeds(31))
+    bug("new-password-ends-nothing", Core(NewPasswordEndsNothing), BySeeds(35))
         .does("Setting a new password does not revoke the user's sessions and tokens, or the link that was used.")
         .breaks("guarantee: a link sets a password at most once"),
     bug("session-always-persistent", Core(SessionAlwaysPersistent), ByTurmoilSeeds(5))
@@ -445,7 +445,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("consent-unasked", Core(ConsentUnasked), BySeeds(42))
         .does("An app that requires consent gets a code before the user has consented.")
         .breaks("OpenID Connect Core, section 3.1.2.4"),
-    bug("taken-back-served", Core(TakenBackServed), BySeeds(941))
+    bug("taken-back-served", Core(TakenBackServed), BySeeds(945))
         .does("An app can refresh its tokens after the user has revoked consent.")
         .breaks("guarantee: revoking consent revokes the app's tokens"),
     bug(
@@ -465,10 +465,10 @@ const GENERAL: &[CatalogueEntry] = &[
     )
     .does("A recheck signs out missing users however many there are.")
     .breaks("guarantee: a recheck stops when more than a tenth of the users are missing"),
-    bug("refused-device-served", Core(RefusedDeviceServed), BySeeds(109))
+    bug("refused-device-served", Core(RefusedDeviceServed), BySeeds(135))
         .does("A device gets tokens although the user denied the request.")
         .breaks("RFC 8628, section 3.5"),
-    bug("logout-retry-postponed", Core(LogoutRetryPostponed), BySeeds(4))
+    bug("logout-retry-postponed", Core(LogoutRetryPostponed), BySeeds(90))
         .does("Every scan for pending back-channel logouts postpones their next attempt.")
         .breaks("guarantee: apps receive a logout token at least once"),
     bug("visited-app-untold", Core(VisitedAppUntold), BySeeds(303))
@@ -489,7 +489,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("lost-key-missed", Core(LostKeyMissed), BySeeds(3))
         .does("A member that has lost its cluster key file continues to trust all nodes.")
         .breaks("guarantee: a node that loses its trust file fails closed"),
-    bug("deny-loses", Core(DenyLoses), BySeeds(2))
+    bug("deny-loses", Core(DenyLoses), BySeeds(8))
         .does("Deleting a client only removes it, so a concurrent edit restores it.")
         .breaks("design: deny wins"),
     bug("send-before-durable", Planted::SendBeforeDurable, BySeeds(0))
@@ -498,7 +498,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("lose-writes", Planted::LoseWrites, BySeeds(0))
         .does("The disk acknowledges some writes and loses them.")
         .breaks("design: the store"),
-    bug("rewind-entropy", Planted::RewindEntropy, BySeeds(56))
+    bug("rewind-entropy", Planted::RewindEntropy, BySeeds(131))
         .does("A node whose disk was replaced generates the same random numbers again.")
         .breaks("design: randomness"),
     bug("pin-strangers", Planted::PinStrangers, BySeeds(0))
@@ -519,19 +519,19 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("wrapping-unannounced", Core(WrappingKeyUnannounced), BySeeds(0))
         .does("A fetched wrapping key is never listed in the node's record.")
         .breaks("design: tokens and keys"),
-    bug("versions-untold", Core(VersionsUntold), BySeeds(2))
+    bug("versions-untold", Core(VersionsUntold), BySeeds(3))
         .does("A node never reports which node records it has, so its peers cannot send the missing ones.")
         .breaks("protocol: records"),
     bug("revocation-unread", Core(RevocationUnread), BySeeds(3))
         .does("Revocations are ignored when a token is validated.")
         .breaks("RFC 7662, section 2.2"),
-    bug("marks-unverified", Core(MarksUnverified), BySeeds(57))
+    bug("marks-unverified", Core(MarksUnverified), BySeeds(68))
         .does("A version vector entry is accepted with any mark that covers it, regardless of who signed the mark.")
         .breaks("design: vectors and deltas"),
-    bug("stamps-unjudged", Core(StampsUnjudged), BySeeds(57))
+    bug("stamps-unjudged", Core(StampsUnjudged), BySeeds(4278))
         .does("Timestamps are accepted no matter how far in the future they are.")
         .breaks("design: time"),
-    bug("impostor-unheard", Core(ImpostorUnheard), BySeeds(57))
+    bug("impostor-unheard", Core(ImpostorUnheard), BySeeds(68))
         .does("A node does not report changes that were forged in its name.")
         .breaks("guarantee: a node detects impersonation"),
     bug("needless-delta-awaited", Core(NeedlessDeltaAwaited), ByPlan(plan!("regressions/deltas-that-cross")))
@@ -626,7 +626,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("consent-outlives-cutoff", Core(ConsentOutlivesCutoff), ByPlan(plan!("taken-back")))
         .does("Consent stays valid if it was given on a node that had not yet received the user's revocation.")
         .breaks("guarantee: revoked consent is never reinstated"),
-    bug("wait-timeout-ignored", Core(WaitTimeoutIgnored), ByTurmoilSeeds(1))
+    bug("wait-timeout-ignored", Core(WaitTimeoutIgnored), ByTurmoilSeeds(163))
         .does("A change that revokes access waits 200 ms for peers, regardless of the caller's timeout.")
         .breaks("manual: a write waits for peers until its timeout"),
     bug("ready-while-refused", Core(ReadyWhileRefused), ByTurmoilSeeds(0))

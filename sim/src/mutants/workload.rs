@@ -12,88 +12,104 @@ const SIGN_IN: &str = "manual: a session has only the factors and the freshness 
 const MAIL: &str = "manual: a node retries an email after a temporary failure";
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
-    bug("unconfirmed-node-writes", Core(UnconfirmedNodeWrites), BySeeds(1))
+    bug("unconfirmed-node-writes", Core(UnconfirmedNodeWrites), BySeeds(2))
         .does("An unconfirmed node accepts changes other than restrictions.")
         .breaks(AVAILABILITY),
-    bug("dead-peer-awaited", Core(DeadPeerAwaited), BySeeds(1))
+    bug("dead-peer-awaited", Core(DeadPeerAwaited), BySeeds(1301))
         .does("Lookups wait for unreachable peers, and return 503.")
         .breaks(AVAILABILITY),
-    bug("announcement-never-expires", Core(AnnouncementNeverExpires), BySeeds(1))
+    bug("announcement-never-expires", Core(AnnouncementNeverExpires), BySeeds(372))
         .does("Changes that a dead peer announced cause 503 permanently.")
         .breaks(AVAILABILITY),
-    bug("wrong-guess-unavailable", Core(WrongGuessUnavailable), BySeeds(1))
+    bug("wrong-guess-unavailable", Core(WrongGuessUnavailable), BySeeds(17))
         .does("A wrong password returns 503 if a peer does not respond.")
         .breaks(AVAILABILITY),
-    bug("purge-is-final", Core(PurgeIsFinal), BySeeds(1))
+    bug("purge-is-final", Core(PurgeIsFinal), BySeeds(9))
         .does("A fast clock deletes revocations immediately.")
         .breaks(REVOCATION),
-    bug("slow-clock-shortens-cutoffs", Core(SlowClockShortensCutoffs), BySeeds(1))
+    bug("slow-clock-shortens-cutoffs", Core(SlowClockShortensCutoffs), BySeeds(6774))
         .does("A cutoff that was written under a slow clock expires early.")
         .breaks(REVOCATION),
-    bug("cutoff-expires-during-partition", Core(CutoffExpiresDuringPartition), BySeeds(1))
-        .does("A session from a partitioned node outlives the cutoff that revokes it.")
-        .breaks(REVOCATION),
-    bug("cluster-revocation-expires", Core(ClusterRevocationExpires), BySeeds(1))
+    bug(
+        "cutoff-expires-during-partition",
+        Core(CutoffExpiresDuringPartition),
+        ByPlan(plan!("regressions/session-from-long-partition")),
+    )
+    .does("A session from a partitioned node outlives the cutoff that revokes it.")
+    .breaks(REVOCATION),
+    bug("cluster-revocation-expires", Core(ClusterRevocationExpires), BySeeds(7))
         .does("Revoking all sessions writes only cutoffs, and no permanent marks.")
         .breaks(REVOCATION),
-    bug("consent-revocation-expires", Core(ConsentRevocationExpires), BySeeds(1))
+    bug("consent-revocation-expires", Core(ConsentRevocationExpires), BySeeds(8106))
         .does("Consents become valid again when a cutoff expires.")
         .breaks(REVOCATION),
-    bug("access-revocation-expires", Core(AccessRevocationExpires), BySeeds(1))
-        .does("Revoking an app's access misses an app password on an isolated node.")
-        .breaks(REVOCATION),
-    bug("only-app-passwords-swept", Core(OnlyAppPasswordsSwept), BySeeds(1))
-        .does("An older node's cutoff is not made permanent for tokens and consents.")
-        .breaks(REVOCATION),
-    bug("app-password-outlives-provider", Core(AppPasswordOutlivesProvider), BySeeds(1))
+    bug(
+        "access-revocation-expires",
+        Core(AccessRevocationExpires),
+        ByPlan(plan!("regressions/app-password-from-isolated-node")),
+    )
+    .does("Revoking an app's access misses an app password on an isolated node.")
+    .breaks(REVOCATION),
+    bug(
+        "only-app-passwords-swept",
+        Core(OnlyAppPasswordsSwept),
+        ByPlan(plan!("regressions/consent-after-older-cutoff")),
+    )
+    .does("An older node's cutoff is not made permanent for tokens and consents.")
+    .breaks(REVOCATION),
+    bug("app-password-outlives-provider", Core(AppPasswordOutlivesProvider), BySeeds(541))
         .does("App passwords work without a recent sign-in at the provider.")
         .breaks(REVOCATION),
-    bug("fixed-mcp-client-outlives-revocation", Core(FixedMcpClientOutlivesRevocation), BySeeds(1))
+    bug("fixed-mcp-client-outlives-revocation", Core(FixedMcpClientOutlivesRevocation), BySeeds(552))
         .does("An app's tokens survive the revocation of their MCP server.")
         .breaks(REVOCATION),
-    bug("fixed-mcp-client-keeps-scope", Core(FixedMcpClientKeepsScope), BySeeds(1))
+    bug("fixed-mcp-client-keeps-scope", Core(FixedMcpClientKeepsScope), BySeeds(41))
         .does("An app receives a scope that its MCP server has removed.")
         .breaks(REVOCATION),
-    bug("registration-ignores-user", Core(RegistrationIgnoresUser), BySeeds(1))
+    bug("registration-ignores-user", Core(RegistrationIgnoresUser), BySeeds(62))
         .does("A deleted user's token registers an app.")
         .breaks(REVOCATION),
-    bug("revoked-refresh-token-signs-out", Core(RevokedRefreshTokenSignsOut), BySeeds(1))
+    bug("revoked-refresh-token-signs-out", Core(RevokedRefreshTokenSignsOut), BySeeds(1326))
         .does("A revoked refresh token ends its session.")
         .breaks(REVOCATION),
-    bug("revoked-site-cookie-signs-out", Core(RevokedSiteCookieSignsOut), BySeeds(1))
+    bug("revoked-site-cookie-signs-out", Core(RevokedSiteCookieSignsOut), BySeeds(181))
         .does("A revoked site cookie ends its session.")
         .breaks(REVOCATION),
-    bug("ldap-lists-ended-accounts", Core(LdapListsEndedAccounts), ByTurmoilSeeds(1))
+    bug("ldap-lists-ended-accounts", Core(LdapListsEndedAccounts), ByTurmoilSeeds(29))
         .does("LDAP lists users whose directory account has ended.")
         .breaks(REVOCATION),
-    bug("api-token-outlives-creator", Core(ApiTokenOutlivesCreator), BySeeds(1))
+    bug("api-token-outlives-creator", Core(ApiTokenOutlivesCreator), BySeeds(962))
         .does("An API token for another owner survives its creator.")
         .breaks(REVOCATION),
-    bug("node-invitation-outlives-creator", Core(NodeInvitationOutlivesCreator), BySeeds(1))
+    bug("node-invitation-outlives-creator", Core(NodeInvitationOutlivesCreator), BySeeds(7))
         .does("A node invitation survives its creator.")
         .breaks(REVOCATION),
-    bug("pruned-token-ends-links", Core(PrunedTokenEndsLinks), BySeeds(1))
-        .does("Pruning an expired API token revokes its links.")
-        .breaks(REVOCATION),
-    bug("first-factor-ends-links", Core(FirstFactorEndsLinks), BySeeds(1))
+    bug(
+        "pruned-token-ends-links",
+        Core(PrunedTokenEndsLinks),
+        ByPlan(plan!("regressions/invitation-of-pruned-token")),
+    )
+    .does("Pruning an expired API token revokes its links.")
+    .breaks(REVOCATION),
+    bug("first-factor-ends-links", Core(FirstFactorEndsLinks), BySeeds(72))
         .does("Enrolling a first factor revokes the links that the user created.")
         .breaks(REVOCATION),
     bug("silent-upstream-counts-as-fresh", Core(SilentUpstreamCountsAsFresh), BySeeds(1))
         .does("A silent sign-in at a provider counts as fresh.")
         .breaks(SIGN_IN),
-    bug("trusted-browser-renews-auth-time", Core(TrustedBrowserRenewsAuthTime), BySeeds(1))
+    bug("trusted-browser-renews-auth-time", Core(TrustedBrowserRenewsAuthTime), BySeeds(109))
         .does("A trusted browser makes a provider's old sign-in fresh.")
         .breaks(SIGN_IN),
-    bug("site-check-while-stale", Core(SiteCheckWhileStale), BySeeds(1))
+    bug("site-check-while-stale", Core(SiteCheckWhileStale), BySeeds(26))
         .does("A node that is missing changes answers forward auth checks.")
         .breaks(AVAILABILITY),
-    bug("saml-echoes-context", Core(SamlEchoesContext), BySeeds(1))
+    bug("saml-echoes-context", Core(SamlEchoesContext), BySeeds(9))
         .does("An assertion states whichever authentication context the app requested.")
         .breaks(SIGN_IN),
-    bug("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(1))
+    bug("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(14))
         .does("An email is not sent again after a temporary failure.")
         .breaks(MAIL),
-    bug("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(56))
+    bug("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(94))
         .does("A consent is invalid if its node's clock is behind the app's creation.")
         .breaks(REVOCATION),
     bug("stale-node-mails-links", Core(StaleNodeMailsLinks), BySeeds(52))
@@ -102,7 +118,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("early-cutoff-misses", Core(EarlyCutoffMisses), ByPlan(plan!("regressions/sign-in-during-transfer")))
         .does("A session survives a password change whose cutoff arrived before the new password.")
         .breaks(REVOCATION),
-    bug("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(1747))
+    bug("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(7094))
         .does("A returning node revives expired cutoffs, which revoke new credentials.")
         .breaks(REVOCATION),
 ];
