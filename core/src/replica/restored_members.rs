@@ -41,7 +41,13 @@ impl Replica {
         let reply = message.is_membership_only.then(|| self.membership_message(Some(nonce)));
         let frame = reply.and_then(|reply| self.seal_message(from, Purpose::SyncReply, &reply));
         self.out.push(Effect::Reply { call, outcome: frame.map(|(frame, _)| frame).ok_or(Reject::Unavailable) });
+        let is_refused = !message.is_membership_only;
         self.take_membership(from, message);
+        // The peer is running, and random selection may take many rounds to reach it.
+        if is_refused && self.unanswered_peers().any(|peer| peer == from) {
+            let now = self.clock.tick();
+            self.gossip.peers.entry(from).and_modify(|peer| peer.ask_soon(false, now));
+        }
     }
 
     /// Merges the membership statements of a message, and ignores the rest.

@@ -131,6 +131,9 @@ impl NodeHistory {
     fn check_imports(&mut self, plan: &Plan, before: &View, after: &View) -> Result<()> {
         let own = ReplicaId { node: after.identity.node, incarnation: after.identity.incarnation };
         let has_written = after.cells.vector().get(own) > before.cells.vector().get(own);
+        // A new machine has no import record, so only its backup shows which users were imported.
+        let is_moved = || plan.steps().any(|step| matches!(&step.verb, Verb::Restore(it) if it.new_machine));
+        self.known_users.retain(|name| self.loss.is_none() || before.user(name).is_some() || !is_moved());
         for user in &after.config.users {
             if !self.known_users.contains(&user.name) {
                 self.known_users.extend(after.user(&user.name).map(|_| user.name.clone()));

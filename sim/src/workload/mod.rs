@@ -59,7 +59,9 @@ impl Workload {
         let mut outcome = Ok(());
         for _ in 0..step.times.unwrap_or(1) {
             let client = Client::new(self.clone(), connection.clone(), node, &step);
-            self.model().operations += u64::from(step.name != "populate");
+            if step.name != "populate" {
+                self.model().begin_operation();
+            }
             outcome = (step.operation().run)(&client).await;
             let mut model = self.model();
             model.is_populated |= model.operations == 0 && outcome.is_ok();

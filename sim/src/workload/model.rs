@@ -130,7 +130,7 @@ pub(super) struct Model {
     /// How many operations have begun, apart from `populate`, and whether that one completed before them.
     pub operations: u64,
     pub is_populated: bool,
-    /// Whether all nodes run this release with an audit log, on a reliable network.
+    /// Whether all nodes are ready and run this release with an audit log, on a reliable network.
     is_uniform: bool,
     /// Whether a node has renewed a cutoff for a peer, which may have had it and purged it.
     has_renewals: bool,
@@ -301,6 +301,12 @@ impl Model {
         let mut pending =
             self.events.iter().enumerate().filter(|(event, _)| get(&at.received, *event) != Received::Yes);
         pending.any(|(_, event)| event.footprint.as_ref().is_some_and(Footprint::removes_keys))
+    }
+
+    pub fn begin_operation(&mut self) {
+        self.operations += 1;
+        self.is_uniform &=
+            self.nodes.iter().all(|node| node.view.as_ref().is_some_and(|view| view.readiness.is_ready()));
     }
 
     /// Whether one operation has had a healthy, populated cluster to itself so far.
