@@ -121,11 +121,11 @@ impl View {
     /// Returns true if something was revoked: a cutoff of its subjects is known here, and was not `known` when it was issued.
     pub fn voids(&self, subjects: &[Subject<'_>], known: &KnownCutoffs) -> bool {
         subjects.iter().enumerate().any(|(place, subject)| {
-            let Some(names) = self.names(*subject) else { return false };
-            known.0.get(place).is_none_or(|known| {
-                !known.0.covers(&names.0)
-                    || names.0.iter().any(|(author, _)| self.has_awaited_mark(*subject, known, author))
-            })
+            let names = self.names(*subject);
+            let Some(known) = known.0.get(place) else { return names.is_some() };
+            // An awaited mark also counts after its cutoff has expired.
+            names.is_some_and(|names| !known.0.covers(&names.0))
+                || known.0.iter().any(|(author, _)| self.has_awaited_mark(*subject, known, author))
         })
     }
 

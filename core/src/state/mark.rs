@@ -95,7 +95,8 @@ impl View {
     pub(super) fn is_mark_known(&self, mark: Mark<'_>, known: &KnownWrites) -> bool {
         let mut writes = self.known_writes(mark).dots().into_iter();
         match mark {
-            // A preserved write can be older than the one that the credential records for its author.
+            // A preserved write can be older than the one that the credential records for its author. A forged
+            // record can therefore escape this mark, but not the cluster's.
             Mark::User(_) => writes
                 .all(|write| known.dots().iter().any(|dot| dot.replica == write.replica && dot.seq >= write.seq)),
             _ => known.include(writes),

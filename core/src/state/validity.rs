@@ -246,7 +246,8 @@ impl Requirements<'_> {
     pub fn creator_sessions(&self, user: &str, known: Option<&[u8]>, created: Wall) -> Validity {
         let known = known.map(|known| Names::from_bytes(known).unwrap_or_default());
         let cutoffs = self.view.cutoff_names(Subject::User(user));
-        let mut counted = cutoffs.0.iter().filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
+        let recorded = known.iter().flat_map(|known| known.0.iter());
+        let mut counted = cutoffs.0.iter().chain(recorded).filter(|(author, _)| author.node != FIRST_FACTOR_AUTHOR);
         let is_known = |(author, number)| match &known {
             Some(known) => {
                 known.0.get(author) >= number && !self.view.has_awaited_mark(Subject::User(user), known, author)

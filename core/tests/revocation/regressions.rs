@@ -7,7 +7,7 @@ use symbolon_core::ask::{Actor, Change, Context, Outcome, Question};
 use symbolon_core::config::{Config, Registration, Upstream};
 use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, LogInFromUpstream, Session, Vouched};
 use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, TakeBack, verify};
-use symbolon_core::state::{ApiToken, Capability, Client, Consent, Origin, Subject};
+use symbolon_core::state::{ApiToken, Capability, Client, Consent, Origin, Subject, View};
 use symbolon_core::testkit::USER;
 
 use super::credentials::Response::*;
@@ -275,6 +275,21 @@ fn cutoff_outlasts_the_credentials_that_a_partitioned_node_issued() {
         run_days(f, 10);
         assert!(!f.probe(0).view.entries.contains(&Subject::User("eva").entry()), "the cutoff is purged in the end");
     }
+}
+
+#[test]
+fn late_mark_still_revokes_after_its_cutoff_has_expired() {
+    let (f, eva) = (&mut Fixture::new(3), Subject::User("eva"));
+    Condition::Partitioned.cause(f);
+    Event::SignOutEverywhere.apply(f);
+    let [author, mut early] = [0, Condition::NODE].map(|place| View::clone(&f.probe(place).view));
+    early.entries = author.entries.clone();
+    let (complete, partial) = (author.cutoffs(&[eva]), early.cutoffs(&[eva]));
+    assert!(!early.voids(&[eva], &partial) && author.voids(&[eva], &partial));
+    let mut later = author;
+    later.entries.purge(later.entries.expiry(&eva.entry()).unwrap());
+    assert!(!later.entries.contains(&eva.entry()));
+    assert!(later.voids(&[eva], &partial) && !later.voids(&[eva], &complete));
 }
 
 #[test]
