@@ -107,7 +107,9 @@ impl Gateway {
     pub(crate) async fn send_within(&self, node: usize, request: HttpRequest, timeout: Duration) -> Result<Reply> {
         let (api, line) = (self.0.apis[node].clone(), format!("{} {}", request.method, request.path));
         let reply = self.on_desk(async move { api.http().send_within(&request, timeout).await }).await??;
-        let outcome = format!("{line}: {}, {} bytes", reply.status, reply.body.len());
+        // The metrics include the memory use of the real process.
+        let bytes = if line == "GET /metrics" { 0 } else { reply.body.len() };
+        let outcome = format!("{line}: {}, {bytes} bytes", reply.status);
         self.0.places[node].record.tell(self.0.at_ms.get(), node, outcome.as_bytes());
         Ok(reply)
     }
