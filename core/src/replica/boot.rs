@@ -44,10 +44,16 @@ pub enum BootError {
     Belonging(#[from] Doubt),
 }
 
+const TAIL_BITS: u32 = 20;
+
+/// The wall time from which an incarnation was derived, or a later one.
+pub(super) fn start_of(incarnation: Incarnation) -> Wall {
+    Wall(incarnation.0 >> TAIL_BITS)
+}
+
 /// An incarnation greater than every one that this node, its disk and its peers know, with a random tail so that two clones
 /// that boot in one millisecond differ.
 pub(super) fn fresh_incarnation(known: Incarnation, now: Wall, crypto: &Crypto) -> Incarnation {
-    const TAIL_BITS: u32 = 20;
     if mutants::on(Mutant::IncarnationKept) && known.0 > 0 {
         return known;
     }

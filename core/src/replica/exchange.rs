@@ -230,6 +230,9 @@ impl Replica {
         if let (Reject::Superseded, Some((raw, signature))) = (refusal.reason, refusal.record) {
             self.meet_evidence(from, &raw, signature);
         }
+        if refusal.reason == Reject::Superseded {
+            self.retry_incarnation();
+        }
         self.judge_readiness();
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use imbl::OrdMap;
 
-use super::boot::fresh_incarnation;
+use super::boot::{fresh_incarnation, start_of};
 use super::parts::{
     Absence, Clock, Frames, Held, Journal, Members, Questions, Recovery, Rewrite, Signing, Upkeep, Wrapping,
 };
@@ -163,6 +163,15 @@ impl Replica {
         }
         let known = by.max(self.journal.head().identity.incarnation);
         self.continue_as(fresh_incarnation(known, self.clock.wall(), &self.crypto));
+    }
+
+    /// Handles a peer's unproven claim that this node is superseded. The peer may know a lost incarnation only from a
+    /// frame, so a recovering node tries later ones until its clock has passed that one.
+    pub(super) fn retry_incarnation(&mut self) {
+        let (current, now) = (self.journal.head().identity.incarnation, self.clock.wall());
+        if self.is_recovering() && start_of(current).after(Duration::from_secs(1)) < now {
+            self.continue_as(fresh_incarnation(current, now, &self.crypto));
+        }
     }
 
     /// Starts another incarnation within this process.
