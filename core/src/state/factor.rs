@@ -243,8 +243,13 @@ impl View {
         let known = self.cell(RecoveryCodes::COLLECTION, user)?.siblings();
         let known =
             known.filter_map(|sibling| sibling.value.read::<RecoveryCodes>()).filter(|codes| codes.sub == sub);
-        let known = known.filter(|codes| self.follows_resets(user, sub, codes.resets.as_ref()));
-        let hashes = known.map(|codes| codes.hashes.iter().map(|hash| **hash).collect());
+        let mut known: Vec<&RecoveryCodes> = known.collect();
+        let is_valid = |codes: &&RecoveryCodes| self.follows_resets(user, sub, codes.resets.as_ref());
+        // An older build's value survives a concurrent reset, and must not restore the codes used on other nodes.
+        if known.iter().all(|codes| codes.resets.is_some()) {
+            known.retain(is_valid);
+        }
+        let hashes = known.iter().map(|codes| codes.hashes.iter().map(|hash| **hash).collect());
         hashes.reduce(|one: BTreeSet<[u8; 16]>, other| one.intersection(&other).copied().collect())
     }
 
