@@ -116,6 +116,12 @@ impl Replica {
             Outcome::Missing(wanted, answer) if asked.known.is_nowhere(&wanted) => {
                 self.carry_out(call, &asked, answer, Vec::new());
             }
+            // The refusal of a guess stands, even if the user's data keeps changing.
+            Outcome::Missing(wanted, answer)
+                if wanted.quorum == LookupQuorum::None && asked.delays + 2 > max_delays =>
+            {
+                self.carry_out(call, &asked, answer, Vec::new());
+            }
             Outcome::Missing(..) | Outcome::Work(_) if asked.delays > max_delays => {
                 self.answer(call, Err(Unavailable::Busy), Default::default());
             }
