@@ -14,7 +14,7 @@ use crate::mutants::CATALOGUE;
 use crate::plan::patterns::Origin;
 use crate::plan::{
     Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http, draw_mixed,
-    draw_recoveries,
+    draw_race, draw_recoveries,
 };
 use crate::worlds::core_mode::{self, Planted};
 use crate::worlds::{Cannot, turmoil_mode};
@@ -123,7 +123,8 @@ impl symbolon_engine::World for Simulation {
     /// The last digits of the seed select the family of the plan; see `docs/internals/simulation.md`.
     fn draw(&self, seed: u64) -> Plan {
         let plan = match self.world {
-            _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7 | 9) => draw_mixed(seed, self.world == World::Whole),
+            _ if seed % 10 == 9 => draw_race(seed, self.world == World::Whole),
+            _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7) => draw_mixed(seed, self.world == World::Whole),
             World::Quick if seed % 10 == 5 => draw_everyday(seed),
             _ if seed % 20 == 13 => draw_codes(seed),
             _ if seed % 100 == 48 => draw_recoveries(seed),

@@ -27,8 +27,8 @@ impl Dots {
         let Some(own) = cell.ops().iter().find(is_new).filter(|own| !is_import(own)) else { return Ok(()) };
         let latest = own.hlc.wall().after(moment.plan.gossip.config().max_clock_drift);
         let is_later = |op: &&Op<Value>| op.dot != own.dot && op.hlc >= own.hlc && op.hlc.wall() <= latest;
-        // A node can sweep a credential, and merge the same sweep of a peer in that batch.
-        let later = cell.ops().iter().filter(|op| op.value != own.value).find(is_later);
+        // A node can sweep a credential, and then merge a peer's sweep or new value in that batch.
+        let later = cell.ops().iter().filter(|op| op.value.is_none() && own.value.is_some()).find(is_later);
         later.map_or(Ok(()), |seen| {
             let (own_at, seen_at) = (own.hlc, seen.hlc);
             bail!("{} follows {}, but its timestamp {own_at} is not later than {seen_at}", own.dot, seen.dot)

@@ -95,7 +95,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("marked-peer-confirms", Core(MarkedPeerConfirms), BySeeds(38))
         .does("Two nodes with unconfirmed databases confirm each other.")
         .breaks("guarantee: only a peer whose own database is confirmed can confirm another"),
-    bug("accept-keeps-keys", Core(AcceptKeepsKeys), BySeeds(59))
+    bug("accept-keeps-keys", Core(AcceptKeepsKeys), BySeeds(2))
         .does("Accepting a database leaves its signing keys and wrapping keys valid.")
         .breaks("guarantee: a restore never reinstates a revoked key"),
     bug("former-incarnation-acknowledges", Core(FormerIncarnationAcknowledges), BySeeds(7))
@@ -140,7 +140,7 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("boot-time-uncorrected", Core(BootTimeUncorrected), ByPlan(plan!("regressions/booted-with-a-fast-clock")))
         .does("A node that booted with a fast clock rejects requests as stale after the clock is corrected.")
         .breaks("design: time"),
-    bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(9))
+    bug("clock-not-hybrid", Core(ClockNotHybrid), BySeeds(4))
         .does("Timestamps of other nodes do not advance the hybrid clock.")
         .breaks("design: time"),
     bug("digest-keeps-the-dead", Core(DigestKeepsTheDead), BySeeds(0))

@@ -7,7 +7,7 @@ use super::member::{CatalogueEntry, bug};
 use crate::worlds::core_mode::Planted::Core;
 
 pub(super) const BUGS: &[CatalogueEntry] = &[
-    bug("absence-ignored", Core(AbsenceIgnored), BySeeds(439))
+    bug("absence-ignored", Core(AbsenceIgnored), BySeeds(37))
         .does("A member serves without its peers after a long absence.")
         .breaks("manual: a member waits for its peers after a long absence"),
     bug("restored-members-trusted", Core(RestoredMembersTrusted), BySeeds(1601))

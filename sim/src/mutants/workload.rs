@@ -24,39 +24,27 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("wrong-guess-unavailable", Core(WrongGuessUnavailable), BySeeds(17))
         .does("A wrong password returns 503 if a peer does not respond.")
         .breaks(AVAILABILITY),
-    bug("purge-is-final", Core(PurgeIsFinal), BySeeds(9))
+    bug("purge-is-final", Core(PurgeIsFinal), BySeeds(32))
         .does("A fast clock deletes revocations immediately.")
         .breaks(REVOCATION),
     bug("slow-clock-shortens-cutoffs", Core(SlowClockShortensCutoffs), BySeeds(6774))
         .does("A cutoff that was written under a slow clock expires early.")
         .breaks(REVOCATION),
-    bug(
-        "cutoff-expires-during-partition",
-        Core(CutoffExpiresDuringPartition),
-        ByPlan(plan!("regressions/session-from-long-partition")),
-    )
-    .does("A session from a partitioned node outlives the cutoff that revokes it.")
-    .breaks(REVOCATION),
+    bug("cutoff-expires-during-partition", Core(CutoffExpiresDuringPartition), BySeeds(118_479))
+        .does("A session from a partitioned node outlives the cutoff that revokes it.")
+        .breaks(REVOCATION),
     bug("cluster-revocation-expires", Core(ClusterRevocationExpires), BySeeds(7))
         .does("Revoking all sessions writes only cutoffs, and no permanent marks.")
         .breaks(REVOCATION),
     bug("consent-revocation-expires", Core(ConsentRevocationExpires), BySeeds(8106))
         .does("Consents become valid again when a cutoff expires.")
         .breaks(REVOCATION),
-    bug(
-        "access-revocation-expires",
-        Core(AccessRevocationExpires),
-        ByPlan(plan!("regressions/app-password-from-isolated-node")),
-    )
-    .does("Revoking an app's access misses an app password on an isolated node.")
-    .breaks(REVOCATION),
-    bug(
-        "only-app-passwords-swept",
-        Core(OnlyAppPasswordsSwept),
-        ByPlan(plan!("regressions/consent-after-older-cutoff")),
-    )
-    .does("An older node's cutoff is not made permanent for tokens and consents.")
-    .breaks(REVOCATION),
+    bug("access-revocation-expires", Core(AccessRevocationExpires), BySeeds(1_359))
+        .does("Revoking an app's access misses an app password on an isolated node.")
+        .breaks(REVOCATION),
+    bug("only-app-passwords-swept", Core(OnlyAppPasswordsSwept), BySeeds(36_069))
+        .does("An older node's cutoff is not made permanent for tokens and consents.")
+        .breaks(REVOCATION),
     bug("app-password-outlives-provider", Core(AppPasswordOutlivesProvider), BySeeds(541))
         .does("App passwords work without a recent sign-in at the provider.")
         .breaks(REVOCATION),
@@ -97,13 +85,13 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("silent-upstream-counts-as-fresh", Core(SilentUpstreamCountsAsFresh), BySeeds(1))
         .does("A silent sign-in at a provider counts as fresh.")
         .breaks(SIGN_IN),
-    bug("trusted-browser-renews-auth-time", Core(TrustedBrowserRenewsAuthTime), BySeeds(109))
+    bug("trusted-browser-renews-auth-time", Core(TrustedBrowserRenewsAuthTime), BySeeds(159))
         .does("A trusted browser makes a provider's old sign-in fresh.")
         .breaks(SIGN_IN),
     bug("site-check-while-stale", Core(SiteCheckWhileStale), BySeeds(26))
         .does("A node that is missing changes answers forward auth checks.")
         .breaks(AVAILABILITY),
-    bug("saml-echoes-context", Core(SamlEchoesContext), BySeeds(9))
+    bug("saml-echoes-context", Core(SamlEchoesContext), BySeeds(14))
         .does("An assertion states whichever authentication context the app requested.")
         .breaks(SIGN_IN),
     bug("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(14))

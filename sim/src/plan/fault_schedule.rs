@@ -30,8 +30,8 @@ const STOP: u64 = FULL_DISK + 2;
 /// A plan without operations, and the periods in which the workload should place them.
 pub(super) fn draw_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
     let rng = KeyedRng::of(seed, SCHEDULE);
-    let plan = settings(seed, rng.at(0), is_turmoil);
-    let nodes = plan.nodes.len() as u64;
+    let nodes = one_of(rng.at(0).at(0), &[1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5]);
+    let plan = settings(seed, rng.at(0), nodes, is_turmoil);
     let mut schedule = Schedule { plan, nodes, is_turmoil, at_ms: SETUP_MS, steps: Vec::new(), windows: Vec::new() };
     let is_enabled =
         |family: &u64| rng.at(1).at(*family).permille(300) && (nodes > 1 || !LINK_FAMILIES.contains(family));
@@ -58,8 +58,35 @@ pub(super) fn draw_faults(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>
     schedule.finish()
 }
 
-fn settings(seed: u64, rng: KeyedRng, is_turmoil: bool) -> Plan {
-    let nodes = one_of(rng.at(0), &[1, 1, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5]);
+/// A partition of the first node from all others, without other faults. Days may pass during it and after it. The
+/// periods are: before the partition, its beginning, its end, and the end of the plan.
+pub(super) fn draw_partition(seed: u64, is_turmoil: bool) -> (Plan, Vec<Range<u64>>) {
+    let rng = KeyedRng::of(seed, SCHEDULE);
+    let nodes = one_of(rng.at(1), &[2, 3, 3, 3, 4]);
+    let mut plan = Plan { weather: Default::default(), ..settings(seed, rng.at(0), nodes, is_turmoil) };
+    plan.gossip.heartbeat = Some(Span::of_ms(2_000));
+    let mut schedule = Schedule { plan, nodes, is_turmoil, at_ms: SETUP_MS, steps: Vec::new(), windows: Vec::new() };
+    let wait = |schedule: &mut Schedule, rng: KeyedRng| {
+        schedule.at_ms += 3_000;
+        if let Some(days) = [2, 6, 25, 35].get(rng.at(0).below(7) as usize) {
+            schedule.skip(days * DAY_MS, rng.at(1).permille(600));
+            schedule.at_ms += 5_000;
+        }
+        schedule.operate(1_000);
+        schedule.at_ms += 1_000;
+    };
+    schedule.operate(1_000);
+    schedule.at_ms += 2_000;
+    schedule.add(0, Partition { groups: vec![vec![name(0)], (1..nodes).map(name).collect()], lasts: None });
+    schedule.operate(1_500);
+    wait(&mut schedule, rng.at(2));
+    schedule.add(0, Heal { yes: Yes });
+    schedule.at_ms += 3_000;
+    wait(&mut schedule, rng.at(3));
+    schedule.finish()
+}
+
+fn settings(seed: u64, rng: KeyedRng, nodes: u64, is_turmoil: bool) -> Plan {
     let (gossip, tokens) = draw::pace(rng.at(1));
     let mut plan = Plan {
         story: format!("Generated from seed {seed}."),
@@ -242,6 +269,8 @@ impl Schedule {
         self.steps.push(step(SETUP_MS + rng.at(0).below(2_000), 0, Backup { backup: backup.clone() }.into()));
         let members = (0..self.nodes).filter(|node| self.plan.heals(*node as usize)).count() as u64;
         let (down, new_machine) = (rng.at(1).between(1, members)..members, rng.at(2).permille(500));
+        // An older build trusts the list of members in its backup.
+        let new_machine = new_machine && (self.plan.is_current(0) || members == self.nodes);
         self.add_on(down.clone(), Kill { yes: Yes, lasts: Some(Span::of_ms(4_000)) });
         self.add(0, Restore { backup, new_machine, lasts: Some(Span::of_ms(100)) });
         self.operate(2_500);

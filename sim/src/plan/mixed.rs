@@ -3,9 +3,9 @@
 
 use super::draw::step;
 use super::everyday::pick;
-use super::fault_schedule::draw_faults;
+use super::fault_schedule::{draw_faults, draw_partition};
 use super::verb::Perform;
-use super::{Act, KeyedRng, Plan, Span, Verb, What};
+use super::{Act, KeyedRng, Plan, Span, Step, Verb, What};
 use crate::workload::{APPS, CALLERS, Operation, USERS};
 
 const PURPOSE: u64 = 73;
@@ -19,15 +19,7 @@ const BURST: u32 = 110;
 pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
     let ((mut plan, windows), rng) = (draw_faults(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
     let (mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
-    let first = (0..nodes).find(|node| plan.is_current(*node as usize)).unwrap_or_default();
-    let populate = Perform { name: "populate".into(), ..Perform::default() };
-    let mut steps = Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first, populate.clone().into())));
-    if is_turmoil {
-        // Nothing can excuse a refusal yet, so this procedure must complete.
-        let all = Operation::procedures();
-        let procedure = &all[rng.at(3).below(all.len() as u64) as usize];
-        steps.push(step(FIRST_MS, first, mix.step(procedure, rng.at(4)).into()));
-    }
+    let mut steps = mix.setup(&plan, rng);
     let total_ms: u64 = windows.iter().map(|window| window.end - window.start).sum();
     let count = rng.at(1).between(70, 130);
     // A repeated revocation would hide that an earlier one has lapsed.
@@ -58,6 +50,49 @@ pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
             steps.push(step(at_ms, node, perform.into()));
         }
     }
+    with_steps(plan, steps)
+}
+
+/// A plan in which one or two changes race with each other, and with routine operations on the other side of a
+/// partition. All concern one user and one app, and no later change hides their effects.
+pub fn draw_race(seed: u64, is_turmoil: bool) -> Plan {
+    let ((plan, windows), rng) = (draw_partition(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
+    let (mut mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
+    (mix.users, mix.apps, mix.stray_permille) = ([mix.users[0]; 3], [mix.apps[0]; 3], 0);
+    let is_eligible = |it: &&Operation| {
+        let can_run = (is_turmoil || !it.needs_http) && it.duration_ms == 0 && !it.is_procedure();
+        can_run && fits(it.users, &mix.users) && fits(it.apps, &mix.apps)
+    };
+    // Operations that name the user or the app are the most likely to interact.
+    let weight = |it: &Operation| it.weight << (usize::from(!it.users.is_empty()) + usize::from(!it.apps.is_empty()));
+    let weighted = Operation::all().filter(is_eligible).flat_map(|it| std::iter::repeat_n(it, weight(it)));
+    let (routine, changes): (Vec<_>, Vec<_>) = weighted.partition(|it| it.is_routine);
+    let mut steps = mix.setup(&plan, rng);
+    let mut add = |rng: KeyedRng, period: usize, operation: &Operation| {
+        let at_ms = rng.at(1).between(windows[period].start, windows[period].end);
+        let node = pick(rng.at(2), &[0, rng.at(3).between(1, nodes - 1)]);
+        steps.push(step(at_ms, node, mix.step(operation, rng.at(4)).into()));
+    };
+    for (period, number) in (0..windows.len()).flat_map(|period| (0..8).map(move |number| (period, number))) {
+        let rng = rng.at(2).at(period as u64).at(number);
+        add(rng, period, pick(rng.at(0), &routine));
+    }
+    let changes = [0, 1].map(|number| pick(rng.at(6).at(number), &changes));
+    for rng in (0..pick(rng.at(7), &[1, 2, 4, 6])).map(|number| rng.at(8).at(number)) {
+        let change = pick(rng.at(0), &changes);
+        add(rng, pick(rng.at(5), &[0, 1, 1, 1, 1, 2]), change);
+        for earlier in change.after.iter().filter_map(|name| Operation::named(name)) {
+            add(rng.at(6), rng.at(7).below(2) as usize, earlier);
+        }
+    }
+    with_steps(plan, steps)
+}
+
+fn fits(valid: &[&str], chosen: &[&str]) -> bool {
+    valid.is_empty() || valid.iter().any(|it| chosen.contains(it))
+}
+
+fn with_steps(mut plan: Plan, steps: Vec<Step>) -> Plan {
     plan.acts.extend(steps.into_iter().map(|step| Act { line: 0, scene: None, what: What::Step(step) }));
     plan.acts.sort_by_key(|act| if let What::Step(step) = &act.what { step.at } else { None });
     plan
@@ -71,6 +106,8 @@ struct Mix {
     callers: [&'static str; 6],
     /// The operation that is sometimes repeated many times.
     burst: Option<&'static str>,
+    /// How often a step names another user or app.
+    stray_permille: u64,
     is_turmoil: bool,
 }
 
@@ -86,12 +123,10 @@ impl Mix {
         // One revocation hides the failure of another, so many seeds enable only a few.
         let share = pick(rng.at(2), &[120, 250, 500]);
         let is_enabled = |operation: &&Operation| {
-            let fits =
-                |valid: &[&str], chosen: &[&str]| valid.is_empty() || valid.iter().any(|it| chosen.contains(it));
             let permille = match operation.is_routine {
                 _ if operation.needs_http && !is_turmoil => 0,
                 _ if operation.duration_ms > 0 => 100,
-                _ if Operation::procedures().iter().any(|it| it.name == operation.name) => share / 2,
+                _ if operation.is_procedure() => share / 2,
                 _ if !fits(operation.users, &users) || !fits(operation.apps, &apps) => share / 2,
                 true => 800,
                 // An operation for one particular user or app fits few seeds.
@@ -104,7 +139,20 @@ impl Mix {
         let creations: Vec<_> = Operation::all().filter(|it| it.is_routine && it.name.starts_with("add-")).collect();
         let burst = (!is_turmoil && rng.at(5).permille(100)).then(|| pick(rng.at(6), &creations).name);
         let callers = ["", "", CALLERS[0], CALLERS[0], CALLERS[1], pick(rng.at(4), CALLERS)];
-        Mix { enabled, users, apps, callers, burst, is_turmoil }
+        Mix { enabled, users, apps, callers, burst, stray_permille: 200, is_turmoil }
+    }
+
+    fn setup(&self, plan: &Plan, rng: KeyedRng) -> Vec<Step> {
+        let first = (0..plan.nodes.len() as u64).find(|node| plan.is_current(*node as usize)).unwrap_or_default();
+        let populate = Perform { name: "populate".into(), ..Perform::default() };
+        let mut steps = Vec::from(SETUP_MS.map(|at_ms| step(at_ms, first, populate.clone().into())));
+        if self.is_turmoil {
+            // Nothing can excuse a refusal yet, so this procedure must complete.
+            let all = Operation::procedures();
+            let procedure = &all[rng.at(3).below(all.len() as u64) as usize];
+            steps.push(step(FIRST_MS, first, self.step(procedure, rng.at(4)).into()));
+        }
+        steps
     }
 
     /// The operations of one period: the routine ones, and about half of the others.
@@ -126,7 +174,7 @@ impl Mix {
     fn step(&self, operation: &Operation, rng: KeyedRng) -> Perform {
         let choose = |rng: KeyedRng, valid: &[&str], preferred: &[&str]| {
             let preferred: Vec<&str> = preferred.iter().copied().filter(|name| valid.contains(name)).collect();
-            let names = if preferred.is_empty() || rng.permille(200) { valid } else { &preferred };
+            let names = if preferred.is_empty() || rng.permille(self.stray_permille) { valid } else { &preferred };
             if names.is_empty() { String::new() } else { pick(rng.at(0), names).to_owned() }
         };
         Perform {

@@ -5,6 +5,7 @@ use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use hyper::Method;
 use symbolon_core::admin::{ApiTokenFault, InvitationFault};
@@ -29,6 +30,9 @@ use crate::worlds::client::http::HttpRequest;
 use crate::worlds::core_mode::Asker;
 use crate::worlds::core_mode::crypto::{Source, crypto};
 use crate::worlds::turmoil_mode::Gateway;
+
+/// Some pages wait 10 seconds for a peer.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) type Outcome<T = ()> = Result<T, Stop>;
 pub(super) type Pending<'a> = Pin<Box<dyn Future<Output = Outcome> + 'a>>;
@@ -231,7 +235,8 @@ impl Client {
         if request.path.starts_with("/ui/") && request.method != Method::GET {
             request.headers.push(("origin", ISSUER.to_owned()));
         }
-        let reply = self.gateway().send(self.node, request.clone()).await.map_err(|_| Stop::Unanswered)?;
+        let reply =
+            self.gateway().send_within(self.node, request.clone(), TIMEOUT).await.map_err(|_| Stop::Unanswered)?;
         let page = Page::new(&request, reply);
         // The rules for the issuer's cookies do not apply to those of a protected site.
         if request.headers.iter().all(|(name, _)| *name != "x-forwarded-host") && page.status != 502 {

@@ -21,6 +21,8 @@ const UPDATE_MS: u64 = 400;
 const SWEEP_MS: u64 = 4000;
 /// A lookup at peers is certain to finish in time only if a message and a commit together take at most this long.
 const FAST_MS: u64 = 15;
+/// This many recent requests may have used up a node's lookups for one address.
+const CROWD: usize = 150;
 
 /// The name of a check, and the problem.
 type Violation = (&'static str, String);
@@ -159,7 +161,12 @@ impl Case<'_> {
             && profile.latency.max.ms() + profile.commit.max.ms() <= FAST_MS;
         // An invalid credential may refer to a key, user or app that only an unreachable peer has.
         let is_plain_refusal = self.terms.is_sufficient && self.terms.credential.is_none();
-        !(self.must_succeed() || self.terms.is_guess || is_plain_refusal && is_settled)
+        // All callers share one address, whose lookups are limited.
+        let is_crowded = || {
+            let recent = self.model.events.iter().filter(|event| event.began_ms + 20_000 > self.at.began_ms);
+            recent.filter(|event| event.node == self.at.node).count() > CROWD
+        };
+        !(self.must_succeed() || self.terms.is_guess || is_plain_refusal && is_settled && !is_crowded())
     }
 
     fn describe(&self, event: usize) -> String {

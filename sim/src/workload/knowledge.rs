@@ -70,13 +70,8 @@ impl Footprint {
         }
     }
 
-    /// Whether a node has the keys with which the request may have signed or encrypted a credential. A
-    /// wrapping key must not disappear once the node `had_keys`, but a signing key can before its withdrawal arrives.
-    pub fn has_keys_at(&self, view: &View, had_keys: bool) -> bool {
-        [&self.before, &self.after].into_iter().all(|issuer| {
-            let sealing = issuer.wrapping.sealing.map(|index| issuer.wrapping.keys[index].id);
-            sealing.is_none_or(|id| had_keys || view.wrapping.keys.iter().any(|key| key.id == id))
-                && issuer.signer.as_ref().is_none_or(|signer| view.token_keys.contains_key(&*signer.kid))
-        })
+    /// Whether a node has the keys with which the request may have signed a credential.
+    pub fn has_signing_keys_at(&self, view: &View) -> bool {
+        self.before.signer.iter().chain(&self.after.signer).all(|signer| view.token_keys.contains_key(&*signer.kid))
     }
 }

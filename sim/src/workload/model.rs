@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use symbolon_core::state::{EntryId, EntryKind, View};
+use symbolon_core::state::{EntryId, EntryKind, View, WrappingKeyId};
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, Scope};
@@ -63,6 +63,8 @@ pub(super) struct Event {
     /// Which other events the node had received when it processed this one.
     pub seen: Vec<Received>,
     before: Arc<View>,
+    /// The wrapping keys that the node chose while the request was in progress.
+    sealing: Vec<WrappingKeyId>,
     footprint: Option<Footprint>,
 }
 
@@ -140,6 +142,10 @@ fn get(received: &[Received], event: usize) -> Received {
     received.get(event).copied().unwrap_or(Received::No)
 }
 
+fn sealing_key(view: &View) -> Option<WrappingKeyId> {
+    view.wrapping.sealing().map(|key| key.id)
+}
+
 impl Model {
     pub fn new(plan: &Plan, tally: Tally) -> Model {
         let node = |node| Node { is_older: !plan.is_current(node), is_leaving: !plan.heals(node), ..Node::default() };
@@ -202,6 +208,7 @@ impl Model {
             abandoned_ms: None,
             seen: Vec::new(),
             before: self.view(node),
+            sealing: Vec::from_iter(sealing_key(&self.view(node))),
             footprint: None,
         });
         for node in &mut self.nodes {
@@ -264,6 +271,10 @@ impl Model {
             }
             _ => return,
         };
+        if self.nodes[node].view.as_deref().and_then(sealing_key) != sealing_key(view) {
+            let open = self.events.iter_mut().filter(|event| event.node == node && event.footprint.is_none());
+            open.for_each(|event| event.sealing.extend(sealing_key(view)));
+        }
         self.nodes[node].view = Some(Arc::clone(view));
         self.version += 1;
         (0..self.events.len()).for_each(|event| self.update(node, event, at_ms));
@@ -279,10 +290,13 @@ impl Model {
             let now = Wall(self.conditions.calendar_ms(at_ms));
             expiry < now && self.nodes.iter().flat_map(|it| &it.view).all(|it| it.entries.expiry(id) < Some(now))
         };
-        // After 30 days, a partitioned member may have retired a key that is still in use.
-        let may_retire =
-            self.nodes.len() > 1 && self.conditions.calendar_ms(at_ms) > self.conditions.calendar_ms(0) + CUTOFF_MS;
-        let has_keys = footprint.has_keys_at(view, has_keys[event] && !may_retire);
+        // After 30 days, a member may have retired a key that a disconnected peer had continued to use.
+        let may_retire = self.nodes.len() > 1
+            && self.conditions.calendar_ms(at_ms).max(view.read.wall.0) > self.conditions.calendar_ms(0) + CUTOFF_MS;
+        // Otherwise a wrapping key must not disappear, but a signing key can before its withdrawal arrives.
+        let can_decrypt =
+            has_keys[event] && !may_retire || sent.sealing.iter().all(|id| view.wrapping.get(*id).is_some());
+        let has_keys = can_decrypt && footprint.has_signing_keys_at(view);
         if received[event] != Received::Yes
             && let latest @ (Received::Maybe | Received::Yes) = footprint.received_by(view, is_gone)
         {

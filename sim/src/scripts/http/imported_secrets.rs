@@ -96,6 +96,8 @@ impl Caller {
         let apps: Vec<Value> = services.iter().map(|service| record(&service.id, IMPORTED)).collect();
         node.import(json!({ "source": node.unique_name("services") }), json!({ "apps": apps })).await?.json()?;
         node.await_agreement().await;
+        // Until the rounds of an earlier partition time out, a wrong secret gets 503, and retries use up its attempts.
+        node.gateway.sleep(5_000).await;
         ensure!(!node.accepts_secret(&services[0].id, REIMPORTED).await?, "an imported hash matches a wrong secret");
 
         self.replica.isolate();

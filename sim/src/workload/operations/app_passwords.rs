@@ -5,6 +5,7 @@ use std::time::Duration;
 use symbolon_core::login::{CreateAppPassword, RevokeAppPasswords};
 
 use super::*;
+use crate::workload::credential::Condition;
 use crate::worlds::client::api::basic;
 
 pub(super) const OPERATIONS: &[Operation] = &[
@@ -30,6 +31,8 @@ pub(super) static APP_PASSWORD: CredentialType =
 async fn create(cx: &Client) -> Outcome {
     let (user, app, session) = (cx.user, cx.app, cx.session_of(cx.user).await?);
     let (name, days) = (format!("device {}", cx.serial()), cx.once_in(4).then_some(30));
+    // Creating the password requires a sign-in, whose record a node may not have received.
+    let is_new = Condition::Recent(format!("the password for {name} is new"), 0..30 * DAY_S);
     let send = async {
         if cx.is_http() {
             let days = days.map(|days| days.to_string()).unwrap_or_default();
@@ -40,11 +43,12 @@ async fn create(cx: &Client) -> Outcome {
         let created = cx.decide(CreateAppPassword { session, client: app.into(), name, lifetime }).await?;
         Ok((created.password.to_string(), Some(created.id)))
     };
-    let (secret, id) = cx.with(&session).needs(exists(app) & is_assigned(user, app)).send(send).await?;
+    let (secret, id) =
+        cx.with(&session).needs(exists(app) & is_assigned(user, app)).sets(is_new.clone(), true).send(send).await?;
     let password =
         APP_PASSWORD.of(user, secret).with(id).for_app(app, session.is_mfa()).ends_with([app_passwords(user)]);
     let password = password.needs(if user == GUEST {
-        providers::has_recent_sign_in() | !suspends_app_passwords() & UNKNOWN
+        providers::has_recent_sign_in() | (is_new | !suspends_app_passwords()) & UNKNOWN
     } else {
         true.into()
     });

@@ -116,6 +116,10 @@ impl Operation {
         procedures::OPERATIONS
     }
 
+    pub fn is_procedure(&self) -> bool {
+        Operation::procedures().iter().any(|it| it.name == self.name)
+    }
+
     pub fn named(name: &str) -> Option<&'static Operation> {
         Operation::all().find(|operation| operation.name == name)
     }

@@ -21,7 +21,6 @@
 //! Afterwards it ends the procedure.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use data_encoding::{BASE32_NOPAD, BASE64};
 use ldap3_proto::proto::*;
@@ -34,6 +33,7 @@ use crate::scripts::http::saml::deflate;
 use crate::scripts::http::sign_in::credential_json;
 use crate::scripts::keys::{Jwt, Key, base64url, claims_of};
 use crate::scripts::passkeys::Ceremony;
+use crate::workload::client::TIMEOUT;
 use crate::worlds::client::browser::between;
 use crate::worlds::turmoil_mode::LdapConnection;
 
@@ -94,10 +94,9 @@ procedures! {
     "keep-manual-edits" "a pipeline applies a configuration after an administrator's changes",
     "adopt-objects" "two configurations adopt, move and remove objects",
     "guard-settings" "a script tests invalid settings and changes a provider's issuer",
+    "mistype-forms" "an administrator submits forms with mistakes",
+    "use-dpop" "a native app binds its tokens to a key",
 }
-
-/// Some pages wait 10 seconds for a peer.
-const TIMEOUT: Duration = Duration::from_secs(15);
 
 struct Run<'a> {
     cx: &'a Client,
