@@ -29,6 +29,13 @@ pub enum Mutant {
     LdapGuessesUnlimited,
     LdapListsAllUsers,
     LdapUserReadsAll,
+    // Edits and authority.
+    LatestEditWins,
+    DeletionLosesMerge,
+    ApplyReversesProtection,
+    OwnershipUnguarded,
+    SessionNotRechecked,
+    LesserCredentialGainsRole,
     // Revocation.
     CutoffExpiresDuringPartition,
     ClusterRevocationExpires,

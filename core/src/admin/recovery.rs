@@ -123,7 +123,7 @@ pub fn bootstrap_view(state: &View) -> Cow<'_, View> {
     if state.unconfirmed() != Some(Unconfirmed::Joining) {
         return Cow::Borrowed(state);
     }
-    let administrators = state.config.users.iter().filter(|user| user.groups.contains(&state.config.admin_group));
+    let administrators = state.config.users.iter().filter(|user| user.groups.contains(state.admin_group()));
     let author = ReplicaId { node: state.identity.node, incarnation: state.identity.incarnation };
     let mut view = state.clone();
     for change in import_users(state, administrators, state.read.wall) {

@@ -145,7 +145,7 @@ impl SectionUpdate {
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
         }
         let group = state.group_key(self.settings.text("hbac_group"));
-        if !group.is_empty() && (group == state.config.admin_group || group == state.config.helper_group) {
+        if !group.is_empty() && (group == state.admin_group() || group == state.helper_group()) {
             return Err(Refusal::invalid("hbac_group", "must not be the administrator or help desk group"));
         }
         Ok(())

@@ -223,13 +223,13 @@ impl View {
     /// Whether a name belongs to the administrator or help desk group, and `group` is not that group. These names are
     /// reserved even while their groups do not exist.
     pub(crate) fn is_name_of_role(&self, name: &str, group: &str) -> bool {
-        let roles = [&self.config.admin_group, &self.config.helper_group];
+        let roles = [self.admin_group(), self.helper_group()];
         roles.into_iter().any(|role| role != group && form(role) == form(name))
     }
 
     /// Whether an alias keeps a new group from having this name.
     pub(crate) fn is_reserved_for_group(&self, name: &str) -> bool {
-        let is_role = name == self.config.admin_group || name == self.config.helper_group;
+        let is_role = name == self.admin_group() || name == self.helper_group();
         !is_role && self.alias_owners(Namespace::Groups, name).iter().any(|(key, alias)| alias.name != *key)
     }
 }

@@ -249,7 +249,7 @@ impl View {
 
     /// Whether an invitation may add users to this group. The administrator and help desk groups are excluded.
     pub fn may_preset_group(&self, group: &str) -> bool {
-        let grants_role = group == self.config.admin_group || group == self.config.helper_group;
+        let grants_role = group == self.admin_group() || group == self.helper_group();
         !grants_role || mutants::on(Mutant::InvitationGrantsRole)
     }
 
@@ -263,7 +263,7 @@ impl View {
     pub(crate) fn invitation_creator(&self, user: &str) -> Option<InvitationCreator> {
         let sub = self.user(user).filter(|known| !known.is_disabled && self.is_admin(user))?.sub;
         let mut role = Names::default();
-        for dot in self.membership_writes(user, &self.config.admin_group) {
+        for dot in self.membership_writes(user, self.admin_group()) {
             role.0.raise(dot.replica, dot.seq);
         }
         let cutoffs = self.encoded_cutoffs(Subject::User(user));

@@ -52,6 +52,7 @@ mod recovery;
 mod replay_cache;
 mod required;
 mod retired_key;
+mod roles;
 mod roster;
 mod rotation;
 mod saml;

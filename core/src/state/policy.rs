@@ -284,7 +284,7 @@ impl View {
         match audience.strip_prefix(GROUP_PREFIX) {
             Some(group) => joined(self.group_key(group)),
             None if audience == EVERYONE => Some(self.written(Sub::COLLECTION, user).unwrap_or_default()),
-            None => joined(&self.config.admin_group).into_iter().chain(joined(&self.config.helper_group)).min(),
+            None => joined(self.admin_group()).into_iter().chain(joined(self.helper_group())).min(),
         }
     }
 }

@@ -220,12 +220,12 @@ impl View {
 
     /// Whether a user may administer the cluster now.
     pub fn is_admin(&self, user: &str) -> bool {
-        self.is_member(user, &self.config.admin_group)
+        self.is_member(user, self.admin_group())
     }
 
     /// Returns true if a user may help people who are locked out. Administrators do not count as helpers.
     pub fn is_helper(&self, user: &str) -> bool {
-        let group = &self.config.helper_group;
+        let group = self.helper_group();
         !group.is_empty() && self.is_member(user, group) && !self.is_admin(user)
     }
 

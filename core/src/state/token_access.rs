@@ -205,7 +205,7 @@ impl View {
 
     /// Whether the members of a group are administrators or help desk members.
     pub fn confers_role(&self, group: &str) -> bool {
-        group == self.config.admin_group || group == self.config.helper_group
+        group == self.admin_group() || group == self.helper_group()
     }
 
     /// The permissions that an API token needs to change or test a section of the settings.
@@ -214,7 +214,7 @@ impl View {
         match section {
             "pages" | "policies" => &[SETTINGS],
             // The mail server receives the password links of help desk members, but never those of administrators.
-            "mail" if self.memberships_in(&[&self.config.helper_group]).next().is_none() => &[SETTINGS],
+            "mail" if self.memberships_in(&[self.helper_group()]).next().is_none() => &[SETTINGS],
             // A provider or the directory decides who signs in as a user, and can map its groups to roles.
             _ => &[SETTINGS, Permission::Granted(TokenGrant::Administrators)],
         }

@@ -259,8 +259,8 @@ impl Requirements<'_> {
 
     /// One of the writes that gave the creator their role is still in effect. `known` has the encoding of [`Names`].
     pub fn creator_role(&self, user: &str, known: &[u8]) -> Validity {
-        let (known, config) = (Names::from_bytes(known).unwrap_or_default(), &self.view.config);
-        let groups = [&config.admin_group, &config.helper_group];
+        let known = Names::from_bytes(known).unwrap_or_default();
+        let groups = [self.view.admin_group(), self.view.helper_group()];
         let mut writes = groups.into_iter().flat_map(|group| self.view.membership_writes(user, group));
         require(writes.any(|dot| known.0.get(dot.replica) == dot.seq), Rejection::CreatorChanged)
     }

@@ -81,7 +81,7 @@ fn rank(state: &View, run: &Run, object: &Object) -> u8 {
     let is_administrator = |fields: &Fields| {
         let groups = names(fields, "groups").unwrap_or_default();
         fields.get("disabled") != Some(&Json::Bool(true))
-            && groups.iter().any(|group| state.group_key(group) == state.config.admin_group)
+            && groups.iter().any(|group| state.group_key(group) == state.admin_group())
     };
     match (object.kind, &object.fields) {
         (ObjectKind::Scope | ObjectKind::Group, Some(_)) => 0,

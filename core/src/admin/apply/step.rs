@@ -250,7 +250,7 @@ impl Draft<'_> {
                            apply it as another administrator";
             return Err(Invalid::new("lockout", problem));
         }
-        let group = &self.state.config.admin_group;
+        let group = self.state.admin_group();
         let has_administrator = |state: &View| has_member(state, group, |name| administers(state, name));
         let may_be_last = match self.object.kind {
             ObjectKind::User => is_demoted(self.key),

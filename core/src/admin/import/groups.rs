@@ -138,7 +138,7 @@ impl<'a> Pass<'a> {
 
     fn create_group(&mut self, key: &str, mut group: Group) -> Result<(), Problem> {
         let state = self.on.state;
-        if key == state.config.admin_group {
+        if key == state.admin_group() {
             group.protected = Some(true);
         }
         self.changes.push(Change::put(key, &group)?);

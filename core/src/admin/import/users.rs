@@ -116,7 +116,7 @@ impl<'a> Pass<'a> {
         consequences: &mut Vec<Consequence>,
     ) -> Result<BTreeSet<String>, Problem> {
         let state = self.on.state;
-        let (admins, mut groups) = (&state.config.admin_group, BTreeSet::new());
+        let (admins, mut groups) = (state.admin_group(), BTreeSet::new());
         let mut is_withheld = user.administrator && !self.options.administrators;
         for group in &user.groups {
             match self.target(group)? {
@@ -130,12 +130,12 @@ impl<'a> Pass<'a> {
             if state.get::<Group>(admins).is_none() && !self.new_groups.contains(admins) {
                 return Err(Problem(format!("the administrator group {admins:?} does not exist: create it first")));
             }
-            groups.insert(admins.clone());
+            groups.insert(admins.to_owned());
         }
         consequences.extend(is_withheld.then_some(Consequence::RoleWithheld));
         if groups.contains(admins) {
             consequences.push(Consequence::Administrator);
-        } else if groups.contains(&state.config.helper_group) {
+        } else if groups.contains(state.helper_group()) {
             consequences.push(Consequence::HelpDesk);
         }
         Ok(groups)

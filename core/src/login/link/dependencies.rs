@@ -33,7 +33,7 @@ impl Dependencies {
         };
         let mut role = Names::default();
         if let Maker::Person { user, .. } = &letter.maker {
-            let group = if view.is_admin(user) { &view.config.admin_group } else { &view.config.helper_group };
+            let group = if view.is_admin(user) { view.admin_group() } else { view.helper_group() };
             for dot in view.membership_writes(user, group) {
                 role.0.raise(dot.replica, dot.seq);
             }

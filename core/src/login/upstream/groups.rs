@@ -84,7 +84,7 @@ impl Vouched {
             let is_small = state.get::<Group>(name).is_none() && state.get::<Group>(&small).is_some();
             if is_small { small } else { name.to_owned() }
         };
-        let powers = [&state.config.admin_group, &state.config.helper_group].map(|group| group.to_lowercase());
+        let powers = [state.admin_group(), state.helper_group()].map(|group| group.to_lowercase());
         let has_power = |name: &String| powers.contains(&name.to_lowercase());
         let is_usual =
             |name: &String| check_name("group", name).is_ok() && !has_power(name) && !is_alias(state, name);

@@ -151,7 +151,7 @@ pub fn meant_admin_group<'a>(settings: &Settings, users: &'a [StaticUser]) -> Op
 
 /// Logs a warning if no group has the name in `users.admin_group`.
 pub fn tell_of_admin_group(state: &View) {
-    let wanted = &state.config.admin_group;
+    let wanted = state.admin_group();
     let in_file = state.config.users.iter().flat_map(|user| &user.groups);
     let mut groups = state.all::<Group>("").map(|(name, _)| &**name).chain(in_file.map(String::as_str)).peekable();
     if !wanted.is_empty() && groups.peek().is_some() && !groups.any(|group| group == wanted) {

@@ -354,7 +354,7 @@ where
         format!(
             "no administrator account remains. Commands on a node's host still work; to create an administrator, run: \
              symbolon user add NAME --group {}",
-            view.config.admin_group
+            view.admin_group()
         )
     });
     Ok((receipt, warning))

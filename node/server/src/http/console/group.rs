@@ -106,7 +106,7 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
         base,
         description: group.description.as_deref().unwrap_or_default(),
         is_protected: group.protected == Some(true),
-        is_of_administrators: *name == view.config.admin_group,
+        is_of_administrators: name == view.admin_group(),
         people: people.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
         is_first: after.is_empty(),
         next,
@@ -175,7 +175,7 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
         }
     };
     let is_there = console.view().user(&user).is_some();
-    if is_there && name == console.view().config.admin_group {
+    if is_there && name == console.view().admin_group() {
         return Ok(go(&console.app.site().at(&question_of(&user, belongs))));
     }
     if belongs {

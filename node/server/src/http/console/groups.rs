@@ -60,7 +60,7 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
         .map(|(name, group)| GroupRow {
             name,
             description: group.description.as_deref().unwrap_or_default(),
-            is_of_administrators: **name == *view.config.admin_group,
+            is_of_administrators: &**name == view.admin_group(),
             members: sizes.get(&**name).copied().unwrap_or_default(),
         })
         .collect();

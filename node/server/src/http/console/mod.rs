@@ -189,8 +189,7 @@ impl Console {
 
     /// Requires a fresh sign-in before a user is added to a group that grants a role.
     fn must_be_fresh_to_add_to(&self, group: &str) -> Result<(), Response> {
-        let config = self.view().config.clone();
-        if group == config.admin_group || group == config.helper_group { self.must_be_fresh() } else { Ok(()) }
+        if self.view().confers_role(group) { self.must_be_fresh() } else { Ok(()) }
     }
 
     /// Makes a change as the administrators' routes do, for administrators alone, and waits a moment for the nodes in reach. The error's message is

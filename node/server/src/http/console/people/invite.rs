@@ -82,7 +82,7 @@ pub(super) async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<R
     let typed = parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
     // Somebody else may have crafted the URL, so it must not preselect the administrators' group.
-    typed.groups.remove(&console.view().config.admin_group);
+    typed.groups.remove(console.view().admin_group());
     Ok(render(&page(&console, &console.view(), typed, FormProblem::default())))
 }
 
@@ -119,7 +119,7 @@ fn apps_by_group(view: &View) -> BTreeMap<&str, Vec<&str>> {
 fn gives(console: &Console, view: &View, group: &str, opened: &BTreeMap<&str, Vec<&str>>) -> String {
     let text = &console.app.text;
     match opened.get(group) {
-        _ if group == view.config.admin_group => text.group.administrators().plain(),
+        _ if group == view.admin_group() => text.group.administrators().plain(),
         Some(apps) => text.invite.opens(apps.join(", ")).plain(),
         None => view.get::<Group>(group).and_then(|group| group.description.clone()).unwrap_or_default(),
     }

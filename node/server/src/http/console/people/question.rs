@@ -90,7 +90,7 @@ impl Act {
 /// Whether nobody but this person administers the cluster.
 fn is_last_administrator(console: &Console, view: &View, name: &str) -> bool {
     let may = |name: &&str| view.user(name).is_some_and(|user| !user.is_disabled);
-    let all = console.app.searches.members(&console.app, view, &view.config.admin_group, "");
+    let all = console.app.searches.members(&console.app, view, view.admin_group(), "");
     view.is_admin(name) && all.filter(may).all(|other| other == name)
 }
 
@@ -137,7 +137,7 @@ pub(super) async fn carry_out(
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let (wait, user) = (Wait::chosen(form.get("wait")).or_soon(), name.clone());
     let administers = |belongs| {
-        let group = console.view().config.admin_group.clone();
+        let group = console.view().admin_group().to_owned();
         SetMembership { user: name.clone(), group, belongs }
     };
     let done = match act {

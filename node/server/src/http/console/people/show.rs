@@ -158,7 +158,7 @@ pub(super) async fn change_groups(
     };
     let known = if belongs { called_so(&console.view(), group) } else { None };
     let group = known.as_deref().unwrap_or(group);
-    if group == console.view().config.admin_group {
+    if group == console.view().admin_group() {
         return Ok(go(&console.app.site().at(&question_of(&name, belongs))));
     }
     if belongs {
