@@ -49,7 +49,23 @@ pub(crate) fn with_unknown_fields(new: Vec<u8>, old: &[u8], known: &[u8]) -> Vec
     if fields.len() == before {
         return new;
     }
-    let mut out = Vec::with_capacity(new.len() + ROOM);
+    encode_map(fields)
+}
+
+/// The encoded value of one field of a map.
+pub(crate) fn field(map: &[u8], key: u32) -> Option<&[u8]> {
+    entries(map)?.remove(&key)
+}
+
+/// A copy of a map in which one field has this encoded value.
+pub(crate) fn with_field(map: &[u8], key: u32, value: &[u8]) -> Option<Vec<u8>> {
+    let mut fields = entries(map)?;
+    fields.insert(key, value);
+    Some(encode_map(fields))
+}
+
+fn encode_map(fields: BTreeMap<u32, &[u8]>) -> Vec<u8> {
+    let mut out = Vec::with_capacity(ROOM);
     let head = Encoder::new(&mut out).map(fields.len() as u64).map(drop);
     head.expect("writing into memory does not fail");
     for (key, value) in fields {

@@ -321,6 +321,8 @@ pub struct Upstream {
     pub groups_claim: String,
     /// Values of the provider's groups claim, each with the local group that it maps to.
     pub groups: Vec<(String, String)>,
+    /// Further groups whose members the provider decides, although concurrent edits have left them no mapping.
+    pub managed_groups: BTreeSet<String>,
     /// Values of the groups claim, of which a user needs at least one to sign in. Empty admits all users.
     pub allowed_groups: Vec<String>,
     /// The protocol that the provider implements.

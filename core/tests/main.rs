@@ -63,6 +63,7 @@ mod members_joining;
 #[cfg(feature = "mutants")]
 mod members_mutants;
 mod members_queries;
+mod merging;
 mod oauth_access;
 mod oauth_access_claims;
 mod oauth_authorize;

@@ -44,6 +44,7 @@ const EXEMPT: &[(&str, &str)] = &[
     ("route /ui/nodes/invit*", "membership changes use the API"),
     ("route /api/admin/keys/cluster PUT", "an older name of /api/admin/keys/wrapping"),
     ("route /ui/advanced/keys/*", "not covered: replacing and withdrawing keys in the console"),
+    ("route /ui/conflicts POST", "the gate's clusters are not partitioned"),
     ("route /ui/settings/policies POST", "policy changes use the API"),
     ("route /ui/sign-in/expired GET", "its status is always 400"),
     ("route /realms/{realm}/protocol/openid-connect/3p-cookies/*", "not covered: the frames of keycloak-js"),

@@ -153,7 +153,7 @@ fn what_was_mended_stays_mended() {
 }
 
 /// Plans that fail today, each with the check that it fails; the best list is an empty one.
-const OPEN: [(&str, &str); 1] = [("edit-of-app-created-twice", "credentials")];
+const OPEN: [(&str, &str); 0] = [];
 
 /// Plans of open bugs must still fail. A plan that passes was fixed, and belongs with the regressions.
 #[test]

@@ -289,6 +289,7 @@ impl Decision for EditClient {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Client> {
         let known = on.state.get::<Client>(&self.id).ok_or_else(|| not_found(&self.id))?;
+        on.state.check_not_suspended(Client::COLLECTION, &self.id)?;
         let keys = known.jwks.as_deref().and_then(|keys| serde_json::from_str(keys).ok());
         let mut profile = self.profile.clone();
         let rule = access::change_rule(on.state, &self.id, &access::take(&mut profile))?;

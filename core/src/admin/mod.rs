@@ -5,6 +5,7 @@ mod access;
 mod api_tokens;
 pub mod apply;
 mod clients;
+mod conflicts;
 mod factors;
 mod groups;
 mod hosts;
@@ -33,6 +34,7 @@ pub use api_tokens::{
     api_token_id,
 };
 pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
+pub use conflicts::ResolveConflict;
 pub use factors::ResetFactors;
 pub use groups::{DeleteGroup, EditGroup, SetMembership};
 pub use hosts::{HostFault, JoinByHost};

@@ -42,6 +42,7 @@ impl Decision for PutPlain {
     fn judge(&self, on: &Context<'_>) -> Decided<Json> {
         let plain = plain(self.kind)?;
         (plain.check_id)(&self.id)?;
+        on.state.check_not_suspended(self.kind.collection, &self.id)?;
         let former = on.state.value(self.kind.collection, &self.id);
         let known = former.map_or(Json::Null, plain.render);
         let (mut json, patch) = (known.clone(), with_key_set(&self.fields, &known["jwks"])?);

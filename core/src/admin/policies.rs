@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::config::Policies;
-use crate::state::{Capability, ClusterPolicies, PolicyAuthor, View};
+use crate::state::{Capability, ClusterPolicies, Member, PolicyAuthor, View};
 
 /// An administrator who requires two-factor authentication of themselves can enrol for at least this long.
 const AUTHOR_GRACE: Duration = Duration::from_secs(24 * 3600);
@@ -67,7 +67,7 @@ impl Decision for SetPolicies {
         let (state, id) = (on.state, ClusterPolicies::ID);
         let (policies, former) = (self.result(state)?, state.cluster_policies());
         let stored: Vec<&ClusterPolicies> = state.stored_policies().collect();
-        if policies == former && stored.len() <= 1 {
+        if policies == former && stored.len() <= 1 && !state.has_conflict(ClusterPolicies::COLLECTION, id) {
             return Ok(((), Vec::new()));
         }
         if policies == state.default_policies() {

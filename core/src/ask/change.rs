@@ -102,6 +102,7 @@ impl Change {
     /// If the value is beyond its bounds, or if there is no such member.
     pub fn edit<T: Member>(state: &View, id: &str, value: &T) -> Result<Option<Change>, Refusal> {
         let former = state.value(T::COLLECTION, id).ok_or_else(|| Refusal::not_found(T::NAME, id))?;
+        state.check_not_suspended(T::COLLECTION, id)?;
         let edited = Value::edit(value, former)?;
         Ok((edited != *former).then(|| Change::Put(CellId::of::<T>(id), edited)))
     }

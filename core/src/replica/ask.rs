@@ -142,8 +142,9 @@ impl Replica {
         if self.journal.has_failed() {
             return durable;
         }
-        let View { read, cells, aliases, settings, entries, pinned, roster, .. } = self.journal.head().clone();
-        View { read, cells, aliases, settings, entries, pinned, roster, ..durable }
+        let View { read, cells, aliases, settings, merges, entries, pinned, roster, .. } =
+            self.journal.head().clone();
+        View { read, cells, aliases, settings, merges, entries, pinned, roster, ..durable }
     }
 
     /// Goes on with a question after its slow work. `None` means that the work was refused because too much was waiting.
@@ -244,9 +245,9 @@ impl Replica {
     /// What the changes of this question are about to touch.
     fn touched_by(&self, asked: &OpenQuestion, changes: &[Change]) -> Touched {
         let before = self.journal.head();
-        let (cells, details) = (&before.cells, asked.question.details(before));
+        let details = asked.question.details(before);
         let mut touched = changes.iter().filter_map(Change::cell).peekable();
-        let is_new = touched.peek().is_some_and(|first| !cells.get(*first).is_some_and(|cell| cell.is_live()));
+        let is_new = touched.peek().is_some_and(|first| before.value(first.collection, &first.id).is_none());
         let entries = touched.take(MAX_ENTRIES).map(name_of).collect();
         let (action, subject) = (asked.question.name(), asked.question.subject());
         match UserSync::of(action, changes, before) {

@@ -42,6 +42,7 @@ fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
         cells: DottedStore::new(),
         aliases: Aliases::default(),
         settings: SettingsIndex::default(),
+        merges: Default::default(),
         nodes: OrdMap::new(),
         former: OrdMap::new(),
         pinned: OrdMap::new(),
@@ -75,7 +76,9 @@ impl Replica {
         let is_caught_up = gossip.peers.is_empty() && !recovery.mark().is_some_and(Unconfirmed::blocks_serving);
         let empty = empty_view(config.clone(), identity, now);
         let (aliases, settings) = (Aliases::of(&cells), SettingsIndex::of(&cells));
-        let head = View { cells, aliases, settings, nodes: records, former, pinned, entries, is_caught_up, ..empty };
+        let mut head =
+            View { cells, aliases, settings, nodes: records, former, pinned, entries, is_caught_up, ..empty };
+        head.index_merges();
         let stamped = latest_own_stamp(&head);
         let cluster = config.cluster_id();
         let mut replica = Replica {
@@ -229,6 +232,7 @@ impl Replica {
         self.keep_roster();
         self.date_file_policies();
         self.purge();
+        self.purge_markers();
         self.forget_removed();
         let (held, now) = (self.journal.durable().cells.vector(), self.clock.tick());
         self.gossip.peers.values_mut().for_each(|peer| peer.give_up_stuck(held, now));
@@ -288,7 +292,7 @@ impl Replica {
 
     /// The ops that this replica and all of its peers are known to have, or `None` while some peer has never sent its
     /// vector.
-    fn held_by_all(&self) -> Option<VersionVector> {
+    pub(super) fn held_by_all(&self) -> Option<VersionVector> {
         if mutants::on(Mutant::TombstonesDroppedEarly) {
             return Some(self.journal.head().cells.vector().clone());
         }

@@ -73,17 +73,23 @@ impl Replica {
         for (at, key) in changes.put.iter().enumerate() {
             let ops = self.journal.head().cells.get(key).into_iter().flat_map(|cell| cell.ops());
             let Some(op) = ops.filter(|op| !before.knows(op.dot)).max_by_key(|op| op.hlc) else { continue };
+            // The index still describes the state before the merge. Purging a marker changes nothing.
+            let (was_deleted, exists) =
+                (self.journal.head().had_marker(key), self.journal.head().value(key.collection, &key.id).is_some());
+            if was_deleted && op.value.is_none() {
+                continue;
+            }
             let author = op.dot.replica.node;
             if at >= MAX_MERGED_LINES {
                 *more.entry(author).or_default() += 1;
                 continue;
             }
             let line = AuditEntry {
-                action: if op.value.is_some() { "changed" } else { "removed" }.into(),
+                action: if op.value.is_some() && exists { "changed" } else { "removed" }.into(),
                 subject: name_of(key),
                 written_ms: Some(op.hlc.wall().0),
                 entries: vec![name_of(key)],
-                new: changes.born.contains(key),
+                new: exists && (was_deleted || changes.born.contains(key)),
                 ..self.line_of(author)
             };
             self.journal.trail(&line, self.clock.wall());

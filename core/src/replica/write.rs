@@ -1,22 +1,62 @@
 //! Makes changes durable: it gives each change a timestamp, and combines all changes of one event, and everything derived from them, into
 //! one write.
 
+use std::time::Duration;
+
 use super::Replica;
 use super::expulsion_notice::Parting;
 use super::parts::{Closed, Held};
 use crate::crdt::NodeId;
+use crate::gossip::Peer;
 use crate::state::{CellId, Value};
 use crate::wire::row::Meta;
+
+/// A deletion marker stays at least this long, for a member that has just joined through another node.
+const MARKER_TTL: Duration = Duration::from_secs(3600);
+/// The most markers that one round of maintenance examines.
+const PURGE_BATCH: usize = 1000;
 
 impl Replica {
     /// Writes a cell in this replica's name.
     pub(super) fn write(&mut self, key: CellId, value: Value) {
+        let value = self.journal.head().with_history(&key, value, self.journal.replica_id());
         self.journal.write(key, value, self.clock.stamp());
     }
 
     /// Removes a cell in this replica's name; false if nothing was live.
     pub(super) fn remove(&mut self, key: CellId) -> bool {
-        self.journal.remove(key, self.clock.stamp())
+        let (view, stamp) = (self.journal.head(), self.clock.stamp());
+        match view.deletion_marker(key.collection) {
+            _ if view.value(key.collection, &key.id).is_none() => false,
+            Some(marker) => {
+                self.journal.write(key, marker, stamp);
+                true
+            }
+            None => self.journal.remove(key, stamp),
+        }
+    }
+
+    /// Empties the cells whose deletion markers no concurrent write can still meet: every peer has the marker, and this
+    /// node has all that they had written by then. Only the member with the lowest ID does so.
+    pub(super) fn purge_markers(&mut self) {
+        let view = self.journal.head();
+        let is_received = |peer: &Peer| {
+            peer.node > view.identity.node && peer.vector().is_some_and(|it| view.cells.vector().covers(it))
+        };
+        if view.marked_cells().next().is_none()
+            || !view.readiness.is_ready()
+            || !self.gossip.peers.values().all(is_received)
+        {
+            return;
+        }
+        let (acknowledged, before) = (self.held_by_all().unwrap_or_default(), self.clock.wall().before(MARKER_TTL));
+        let due = view
+            .marked_cells()
+            .take(PURGE_BATCH)
+            .filter(|(_, cell)| cell.touched().wall() < before && cell.is_covered_by(&acknowledged));
+        for key in Vec::from_iter(due.map(|(key, _)| key.clone())) {
+            self.journal.remove(key, self.clock.stamp());
+        }
     }
 
     /// Removes a pinned peer, and sends it the reason. Returns false if it was not pinned.

@@ -19,6 +19,8 @@ impl Capability {
     /// The node keeps a sign-out for the maximum age of a session, and not only until one of its cookies expires.
     pub const SESSION_RENEWAL: Capability = Capability(5);
 
+    /// The node merges concurrent edits by field, and respects deletion markers.
+    pub const FIELD_MERGE: Capability = Capability(24);
     /// The node applies replicated settings.
     pub const SETTINGS: Capability = Capability(6);
 
@@ -69,6 +71,7 @@ impl Capability {
         Self::RECOVERY_MARK,
         Self::ISSUER_ARBITER,
         Self::SESSION_RENEWAL,
+        Self::FIELD_MERGE,
         Self::SETTINGS,
         Self::POLICIES,
         Self::API_TOKENS,

@@ -140,10 +140,15 @@ impl View {
         profiles.all(|server| client.is_admitted_by(server)) || mutants::on(Mutant::McpClientListUnread)
     }
 
-    /// All profiles of an app: more than one after concurrent edits. A later edit of another field must not lift a block.
+    /// All profiles of an app: more than one after concurrent edits without a history. The later must not lift a block.
     pub(crate) fn concurrent_profiles<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a Client> + use<'a> {
         let siblings = self.cell(Client::COLLECTION, id).into_iter().flat_map(Cell::siblings);
-        siblings.filter_map(|sibling| sibling.value.read())
+        let merged = self.merged(Client::COLLECTION, id);
+        siblings
+            .filter(move |_| merged.is_none())
+            .map(|sibling| sibling.value)
+            .chain(merged)
+            .filter_map(|value| value.read())
     }
 
     /// The kind of an MCP client without a stored profile. An app with the same ID takes precedence, even a deleted one.

@@ -10,7 +10,7 @@ use minicbor::{Decode, Encode};
 use super::text::check_name;
 use super::{Collection, ConflictRule, Member, Membership, Origin, ResetCounts, Sub, View};
 use crate::config::{Policies, TwoFactorScope};
-use crate::crdt::{Cell, earliest};
+use crate::crdt::{Cell, earliest, latest};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::time::Wall;
@@ -198,15 +198,21 @@ impl View {
         first.and_then(|first| first.value.read::<Origin>()?.policy_defaults).unwrap_or(0)
     }
 
-    /// The stored values: none by default, and several after concurrent changes.
+    /// The stored values: none by default, and several after concurrent changes without a history.
     pub fn stored_policies(&self) -> impl Iterator<Item = &ClusterPolicies> {
         let (collection, id) = (ClusterPolicies::COLLECTION, ClusterPolicies::ID);
         let siblings =
             self.cell(collection, id).filter(|_| self.knows(collection)).into_iter().flat_map(Cell::siblings);
-        let counted = siblings.filter(move |sibling| {
-            !mutants::on(Mutant::LaterPolicyWins) || self.value(collection, id) == Some(sibling.value)
-        });
-        counted.map(|sibling| sibling.value.read().unwrap_or(&*UNREADABLE))
+        let merged = self.merged(collection, id);
+        let only = match mutants::on(Mutant::LaterPolicyWins) {
+            true => self
+                .cell(collection, id)
+                .and_then(|cell| latest(cell.siblings(), self.latest_stamp()))
+                .map(|it| it.value),
+            false => merged,
+        };
+        let values = siblings.filter(move |_| only.is_none()).map(|sibling| sibling.value).chain(only);
+        values.map(|value| value.read().unwrap_or(&*UNREADABLE))
     }
 
     /// Whether a policy requires two-factor authentication of a user.

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::{Arc, LazyLock};
 
 use super::cell_id::CellName;
+use super::merge::is_deleted;
 use super::{
     CellId, Claims, Collection, ConflictRule, Credential, FormerSubjects, Group, Member, Membership, OwnClaims,
     Profile, PublishedKey, Sub, Value, View, WrappingKeyId, WrappingKeyMeta, status,
@@ -52,16 +53,21 @@ impl fmt::Debug for TokenKey {
 
 impl View {
     pub(super) fn cell(&self, collection: Collection, id: &str) -> Option<&Cell<Value>> {
-        self.cells.find(&CellName(collection, id))
+        self.cells.find(&CellName(collection, id)).filter(|cell| !is_deleted(collection, cell))
     }
 
     pub(super) fn live_writes(&self, collection: Collection, id: &str) -> impl Iterator<Item = Dot> + use<'_> {
         self.cell(collection, id).into_iter().flat_map(Cell::siblings).map(|sibling| sibling.dot)
     }
 
-    /// The winning value of a cell, without decoding it.
+    /// The merged or latest value of a cell, without decoding it.
     pub fn value(&self, collection: Collection, id: &str) -> Option<&Value> {
-        Some(latest(self.cell(collection, id)?.siblings(), self.latest_stamp())?.value)
+        let cell = self.cell(collection, id)?;
+        let mut siblings = cell.siblings();
+        match (siblings.next()?, siblings.next()) {
+            (only, None) => Some(only.value),
+            _ => self.merged(collection, id).or_else(|| Some(latest(cell.siblings(), self.latest_stamp())?.value)),
+        }
     }
 
     /// When a cell was written last. Imported values have no time of their own, so the time of the import is returned.
@@ -76,10 +82,10 @@ impl View {
         if !self.knows(T::COLLECTION) || T::HIDDEN_BY.is_some_and(|denials| self.is_denied(denials, id)) {
             return None;
         }
-        let cell = self.cell(T::COLLECTION, id)?;
         let chosen = match T::CHOICE {
-            ConflictRule::Latest => latest(cell.siblings(), self.latest_stamp()),
+            ConflictRule::Latest => return self.value(T::COLLECTION, id)?.read(),
             ConflictRule::Earliest => {
+                let cell = self.cell(T::COLLECTION, id)?;
                 let firm = cell.siblings().filter(|sibling| !sibling.value.read::<T>().is_some_and(T::yields));
                 earliest(firm, self.latest_stamp()).or_else(|| earliest(cell.siblings(), self.latest_stamp()))
             }
@@ -136,7 +142,7 @@ impl View {
         self.cells
             .range(CellId { collection, id: after.clone() }..)
             .take_while(move |(cell, _)| cell.collection == collection)
-            .filter(move |(cell, held)| cell.id > after && held.is_live())
+            .filter(move |(cell, held)| cell.id > after && held.is_live() && !is_deleted(collection, held))
             .map(|(cell, _)| &cell.id)
     }
 
@@ -174,10 +180,16 @@ impl View {
         Some(User { sub, profile, is_disabled })
     }
 
-    /// The latest profile of a user. If concurrent profiles disagree about the email address or its verification, the
+    /// The profile of a user. If concurrent profiles without a history disagree about the email address, the
     /// address is unverified: the latest profile may only repeat an address that another node has replaced.
     fn profile(&self, name: &str, sub: Sub) -> Option<&Profile> {
         let cell = self.cell(Profile::COLLECTION, name).filter(|_| self.knows(Profile::COLLECTION))?;
+        if let Some(merged) = self.merged(Profile::COLLECTION, name).and_then(Value::read::<Profile>)
+            && merged.sub.is_none_or(|owner| owner == sub)
+            && !mutants::on(Mutant::LaterAddressWins)
+        {
+            return Some(merged);
+        }
         let mut value = latest(cell.siblings(), self.latest_stamp())?.value;
         if value.read::<Profile>()?.sub.is_some_and(|other| other != sub) {
             match latest(self.all_of_person::<Profile>(sub, name), self.latest_stamp()) {

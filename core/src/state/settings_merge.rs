@@ -1,5 +1,7 @@
 //! Combines the concurrent values of a section, and derives the provider that the result describes.
 
+use std::collections::BTreeSet;
+
 use zeroize::Zeroizing;
 
 use super::{SectionName, SectionSettings, SettingValue, StoredSection, Value};
@@ -9,10 +11,10 @@ use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
 /// Flags that restrict sign-in, each with its default and its stricter value.
-const TRUST_FLAGS: [(&str, bool, bool); 4] =
+pub(super) const TRUST_FLAGS: [(&str, bool, bool); 4] =
     [("trust_email", false, false), ("new_users", true, false), ("pkce", true, true), ("require_nonce", true, true)];
 /// Keys that grant access, each with the keys on which all concurrent values must agree for it to stay set.
-const UNANIMOUS: [(&str, &[&str]); 2] =
+pub(super) const UNANIMOUS: [(&str, &[&str]); 2] =
     [("kerberos_realm", &["kerberos_realm", "kerberos_attribute"]), ("hbac_group", &["hbac_group"])];
 /// The name and the issuer of the directory.
 const DIRECTORY: &str = "directory";
@@ -21,9 +23,9 @@ const GITHUB: &str = "https://github.com";
 /// A section that is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergedSection {
-    /// The latest value, restricted by the concurrent ones.
+    /// The merged value. Without histories, it is the latest one, restricted by the concurrent ones.
     pub settings: SectionSettings,
-    /// Whether concurrent values differ. The next write resolves the conflict.
+    /// Whether concurrent edits conflict. The next write resolves the conflict.
     pub is_contested: bool,
     /// Whether concurrent values of `allowed_groups` have no group in common. The provider is then not offered.
     pub is_suspended: bool,
@@ -46,17 +48,34 @@ impl MergedSection {
         let removals = all.iter().map(|sibling| sibling.value.removals).max()?;
         all.retain(|sibling| sibling.value.removals == removals);
         // The result is kept until the cell changes, so it must not depend on this node's clock.
-        let winner = latest(all.iter().copied(), Wall(u64::MAX))?.value;
-        let (mut settings, mut is_suspended) = (winner.settings.clone(), false);
-        if name.is_user_source() && !mutants::on(Mutant::LaxerSettingWins) {
-            for other in &all {
-                is_suspended |= !settings.restrict(&other.value.settings);
+        let versions = Vec::from_iter(all.iter().map(|sibling| sibling.value));
+        let merge = super::merge::merge_section(cell, removals).filter(|_| !mutants::on(Mutant::LaxerSettingWins));
+        let merged = merge.as_ref().and_then(|merge| Some((merge, merge.value.as_ref()?.read::<StoredSection>()?)));
+        let winner = merged.map_or(latest(all.iter().copied(), Wall(u64::MAX))?.value, |(_, value)| value);
+        let (mut settings, mut is_suspended) =
+            (winner.settings.clone(), merged.is_some_and(|(merge, _)| merge.is_withheld));
+        if merged.is_none() && name.is_user_source() && !mutants::on(Mutant::LaxerSettingWins) {
+            for other in &versions {
+                is_suspended |= !settings.restrict(&other.settings);
             }
         }
-        let provider = settings
-            .provider(name)
-            .map(|provider| Upstream { original_issuer: winner.original_issuer.clone(), ..provider });
-        let is_contested = all.iter().any(|other| other.value != winner);
+        // If every version manages a group, the provider must still remove its members when no mapping is left.
+        let mapped = |version: &&StoredSection| {
+            BTreeSet::from_iter(version.settings.mappings().into_iter().map(|(_, group)| group))
+        };
+        let managed_groups = versions
+            .iter()
+            .map(mapped)
+            .reduce(|one, other| &one & &other)
+            .filter(|_| versions.len() > 1)
+            .unwrap_or_default();
+        let provider = settings.provider(name).map(|provider| Upstream {
+            original_issuer: winner.original_issuer.clone(),
+            managed_groups,
+            ..provider
+        });
+        let is_contested =
+            merged.map_or(versions.iter().any(|other| *other != winner), |(merge, _)| !merge.conflicts.is_empty());
         Some(MergedSection { settings, is_contested, is_suspended, provider })
     }
 }
@@ -93,7 +112,7 @@ impl SectionSettings {
         true
     }
 
-    fn set_list(&mut self, key: &str, items: Vec<String>) {
+    pub(super) fn set_list(&mut self, key: &str, items: Vec<String>) {
         match items.is_empty() {
             true => self.values.remove(key),
             false => self.values.insert(key.to_owned(), SettingValue::List(items)),
@@ -106,7 +125,7 @@ impl SectionSettings {
             adds_users: self.flag("new_users").unwrap_or(true),
             trusts_email: self.flag("trust_email").unwrap_or(false),
             groups_claim: self.text_or("groups_claim", "groups"),
-            groups: self.pairs("groups", |text| text.rsplit_once(" = ")),
+            groups: self.mappings(),
             ..Upstream::default()
         };
         match section {
@@ -158,6 +177,10 @@ impl SectionSettings {
             skips_pkce: self.flag("pkce") == Some(false),
             ..common
         }
+    }
+
+    fn mappings(&self) -> Vec<(String, String)> {
+        self.pairs("groups", |text| text.rsplit_once(" = "))
     }
 
     fn text_or(&self, key: &str, default: &str) -> String {

@@ -35,6 +35,8 @@ pub struct View {
     pub aliases: Aliases,
     /// The merged sections of the replicated settings. They are derived from the cells.
     pub settings: SettingsIndex,
+    /// The merges of concurrent edits. They are derived from the cells.
+    pub merges: super::MergeIndex,
     /// The signed records, one for each node that this node has ever learned of.
     pub nodes: OrdMap<NodeId, Arc<NodeRecord>>,
     /// The last records of former incarnations, for keys that the current records lack.

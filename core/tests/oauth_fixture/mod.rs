@@ -116,6 +116,7 @@ impl World {
             cells: DottedStore::new(),
             aliases: Default::default(),
             settings: Default::default(),
+            merges: Default::default(),
             nodes: OrdMap::new(),
             former: OrdMap::new(),
             pinned: OrdMap::new(),

@@ -109,8 +109,9 @@ fn view_in(condition: Condition) -> View {
 /// A node with the data of `healthy` and the condition of another view. Most conditions are irreversible, so real
 /// replicas would need a new cluster for each combination.
 fn combined(healthy: Probe, condition: &View) -> Probe {
-    let View { read, cells, aliases, settings, entries, token_keys, signer, wrapping, .. } = healthy.view;
-    let view = View { read, cells, aliases, settings, entries, token_keys, signer, wrapping, ..condition.clone() };
+    let View { read, cells, aliases, settings, merges, entries, token_keys, signer, wrapping, .. } = healthy.view;
+    let view =
+        View { read, cells, aliases, settings, merges, entries, token_keys, signer, wrapping, ..condition.clone() };
     Probe { view, ..healthy }
 }
 

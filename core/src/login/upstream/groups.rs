@@ -24,7 +24,8 @@ impl Vouched {
             return Vec::new();
         }
         let belongs = |group: &str| state.is_member(user, group);
-        let mapped: BTreeSet<&str> = upstream.groups.iter().map(|(_, group)| state.group_key(group)).collect();
+        let managed = upstream.groups.iter().map(|(_, group)| group).chain(&upstream.managed_groups);
+        let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect();
         let own = self.own_groups(state, upstream);
         let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
 

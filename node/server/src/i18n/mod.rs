@@ -309,6 +309,10 @@ texts! {
     helping: Helping {
         let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
     }
+    conflicts: Conflicts {
+        title, lead, empty, notice, review, fields(object, fields), suspended, not_merged, version, result, merged,
+        not_set, same, choose, keep, more(count), resolved(object), not_resolved(object)
+    }
     rename: Rename {
         title(name), lead(name), name, name_help, button, original, original_lead(name), current_names,
         current_names_help

@@ -52,6 +52,7 @@ impl Journal {
         self.pending.keys |= key.collection == status::KEYS || key.collection.requires_capability();
         self.pending.wrapping |= key.collection == WrappingKeyMeta::COLLECTION;
         self.head.note_aliases(key);
+        self.head.note_merge(key);
     }
 
     /// Merges a delta that was checked. The caller then records its changes with [`Journal::touch_merged`].

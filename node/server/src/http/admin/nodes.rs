@@ -115,7 +115,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
         now,
         issuer,
         nodes,
-        warnings: crate::settings::cluster_warnings(&view),
+        warnings: [crate::settings::cluster_warnings(&view), ops::conflicts::warnings(&view)].concat(),
         name_conflicts: super::names::conflicts(&view),
     })
     .into_response()

@@ -12,6 +12,7 @@ mod audit;
 mod audit_export;
 mod claims;
 mod cluster;
+mod conflicts;
 mod frame;
 mod group;
 mod groups;
@@ -56,6 +57,7 @@ pub(super) fn routes() -> Routes {
     Routes::new()
         .merge(home::routes())
         .merge(cluster::routes())
+        .merge(conflicts::routes())
         .merge(audit::routes())
         .merge(audit_export::routes())
         .merge(advanced::routes())

@@ -40,6 +40,7 @@ struct OverviewPage<'a> {
     drawn: &'a Drawn,
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
+    has_conflicts: bool,
     coming: Vec<Coming<'a>>,
     /// The numbers of apps and people, up to the counting limit.
     apps: usize,
@@ -72,6 +73,7 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         frame: console.frame(Here::Overview, &query.unwrap_or_default()),
         drawn: &drawn,
         issuer_node: issuer_url::single_point_of_failure(&view),
+        has_conflicts: view.conflicts().next().is_some(),
         coming: coming(app, &view, &app.text),
         apps: count(Client::COLLECTION),
         people: count(Profile::COLLECTION),

@@ -1,4 +1,4 @@
-//! Audit entries about renames, and about the changes that users make to their own profiles.
+//! Audit entries about renames and conflicts, and about the changes that users make to their own profiles.
 
 use super::{Deed, Teller};
 use crate::i18n::Words;
@@ -14,6 +14,9 @@ impl Teller<'_> {
                 text.group_renamed(detail("former_name"), detail("name")),
                 text.not_renamed(self.member("groups", deed)),
             ],
+            "resolve_conflict" => {
+                [self.text.conflicts.resolved(deed.subject), self.text.conflicts.not_resolved(deed.subject)]
+            }
             "set_display_name" => [text.display_name_changed(who()), not_changed()],
             "request_email_change" => [text.email_requested(who(), detail("email")), not_changed()],
             "cancel_email_change" => [text.email_cancelled(who()), not_changed()],

@@ -1,0 +1,109 @@
+//! The merge rules of apps.
+
+use serde_json::{Value as Json, json};
+
+use super::Editable;
+use super::rules::{Merger, merge_fields};
+use crate::state::{AppProtocol, Client, ClientAuthMethod};
+
+impl Editable for Client {
+    const NEEDS_RESOLUTION: bool = true;
+
+    fn merge(&mut self, theirs: &Client, merger: &mut Merger<'_>) {
+        // Only different creations have different protocols, and their fields are unrelated.
+        if self.protocol() != theirs.protocol() {
+            return merger.later("protocol", self, theirs);
+        }
+        merge_fields! { Client, self, theirs, merger;
+            keys: "token_endpoint_auth_method" = auth_method + jwks + jwks_uri + token_endpoint_auth_signing_alg
+                + tls_client_auth_subject_dn + tls_client_auth_san_dns + tls_client_auth_san_uri
+                + tls_client_auth_san_ip + tls_client_auth_san_email;
+            grants: "grant_types" = grants, "scope" = scopes, redirect_uris, post_logout_redirect_uris, audience,
+                authorization_details_types, origins, public_paths;
+            optional_grants: keycloak_service_roles;
+            filter: token_groups, keycloak_default_scopes, keycloak_roles, saml_attributes, mcp_clients;
+            restrictions: mcp_blocked_clients;
+            limit: access_token_ttl_s, default_max_age;
+            less: introspects_all;
+            permission: pkce_optional, id_token_claims, access_token_claims, current_names;
+            requirement: require_auth_time, backchannel_logout_session_required, dpop_bound_access_tokens,
+                require_pushed_authorization_requests, require_signed_request_object, consent_required, fapi2,
+                tls_client_certificate_bound_access_tokens, has_given_secret, is_self_registered;
+            constraint: request_object_signing_alg, backchannel_logout_uri;
+            sensitive: subject_type + sector_identifier_uri, default_acr_values, keycloak_realm, saml_entity_id,
+                saml_name_id, mcp_resource;
+            later: "client_name" = name, id_token_signed_response_alg, userinfo_signed_response_alg,
+                introspection_signed_response_alg, initiate_login_uri, client_uri, logo_uri, policy_uri, tos_uri,
+                contacts, application_type, recipe, upstream_url, protect, ldap;
+            => except created, creation, saml_acs_urls, saml_acs_indexes
+        }
+        merge_acs(self, theirs, merger);
+    }
+
+    fn is_safe(&self, sources: &[&Client]) -> bool {
+        let is_new = |test: &dyn Fn(&Client) -> bool| test(self) && !sources.iter().any(|source| test(source));
+        let hazards: [fn(&Client) -> bool; 7] = [
+            |app| !app.needs_pkce(),
+            // An empty audience stands for the issuer, and an empty list of URLs is invalid.
+            |app| app.audience.is_empty(),
+            |app| app.saml_acs_urls.is_empty() && app.origins.is_empty(),
+            |app| app.fapi2 == Some(true) && (app.auth_method.has_secret() || !app.is_confidential()),
+            |app| app.introspects_all && !app.is_confidential(),
+            |app| app.check_keycloak_fields().is_err(),
+            |app| {
+                let names =
+                    Vec::from_iter(app.saml_attributes.iter().flatten().map(|it| it.rsplit_once('=').map(|it| it.0)));
+                (1..names.len()).any(|at| names[..at].contains(&names[at]))
+            },
+        ];
+        let becomes_public = |grant: &String| is_new(&|app| !app.is_confidential() && app.grants.contains(grant));
+        !hazards.iter().any(|hazard| is_new(hazard)) && !self.grants.iter().any(becomes_public)
+    }
+
+    /// The app stays visible, so that its access rule and its claim to an MCP server's URL still apply.
+    fn withhold(&mut self) {
+        if self.protocol() == AppProtocol::OpenId {
+            (self.auth_method, self.jwks, self.jwks_uri) = (ClientAuthMethod::PrivateKeyJwt, None, None);
+        }
+        (self.grants, self.scopes, self.redirect_uris, self.post_logout_redirect_uris) = Default::default();
+        (self.origins, self.public_paths, self.saml_acs_urls, self.saml_acs_indexes) = Default::default();
+        self.mcp_clients = self.mcp_resource.as_ref().map(|_| Vec::new());
+        self.token_groups = Some(Vec::new());
+    }
+
+    fn identity(&self) -> Option<(u64, [u8; 16])> {
+        Some((self.created.0, self.creation.unwrap_or_default()))
+    }
+
+    fn clear_identity(&mut self) {
+        (self.created, self.creation) = Default::default();
+    }
+
+    fn describe(&self) -> Json {
+        json!(self)
+    }
+}
+
+/// Merges the ACS URLs as grants. Each keeps its index, unless the other side gave that index to another URL.
+fn merge_acs(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
+    let numbered = |app: &Client| -> Vec<(String, String)> {
+        app.saml_acs_urls.iter().cloned().zip(app.saml_acs_indexes.clone()).collect()
+    };
+    let mut known = Vec::new();
+    let (mut own, mut other) = (numbered(ours), numbered(theirs));
+    merger.grants("saml_acs_urls", &mut ours.saml_acs_urls, &theirs.saml_acs_urls);
+    for url in &ours.saml_acs_urls {
+        let [mut index, other] =
+            [&mut own, &mut other].map(|all| Some(all.remove(all.iter().position(|it| it.0 == *url)?).1));
+        if theirs.saml_acs_urls.contains(url) && (index.is_some() || ours.saml_acs_indexes.is_empty()) {
+            merger.is_contested("saml_acs_indexes", Some(url), &mut index, &other);
+        } else {
+            index = index.or(other);
+        }
+        known.push(index.filter(|index| !known.iter().flatten().any(|taken| taken == index)));
+    }
+    let mut free = (0..=u16::MAX).map(|index| Some(index.to_string())).filter(|index| !known.contains(index));
+    let is_numbered = known.iter().any(Option::is_some);
+    ours.saml_acs_indexes =
+        known.iter().filter(|_| is_numbered).filter_map(|index| index.clone().or_else(|| free.next()?)).collect();
+}

@@ -1,0 +1,164 @@
+//! The history that a stored value has: which write last changed each unit, and which writes its author had seen.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::codec::{self, WireFault};
+use crate::config::MAX_VALUE_BYTES;
+use crate::crdt::{Dot, Incarnation, NodeId, ReplicaId, Sibling};
+use crate::state::Value;
+
+/// The key of the history in a value's CBOR map. Older builds copy it unchanged when they edit the value.
+const KEY: u32 = 255;
+/// Beyond this number, the oldest entries become one entry for all units.
+const MAX_ENTRIES: usize = 64;
+/// Beyond this number, the history begins again.
+const MAX_WRITERS: usize = 32;
+
+/// The hashes of a field's name and of an element. Element 0 is the whole field, and field 0 the whole object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Unit {
+    field: u32,
+    element: u64,
+}
+
+fn hash(bytes: &[u8]) -> u64 {
+    let hash = blake3::hash(bytes);
+    u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at])) | 1
+}
+
+impl Unit {
+    pub const ALL: Unit = Unit { field: 0, element: 0 };
+
+    pub fn of(field: &str, element: Option<&str>) -> Unit {
+        Unit { field: hash(field.as_bytes()) as u32, element: element.map_or(0, |element| hash(element.as_bytes())) }
+    }
+
+    /// The creation of an object with this encoded value.
+    pub fn creation(value: &[u8]) -> Unit {
+        Unit { field: 0, element: hash(value) }
+    }
+
+    pub fn is_creation(self) -> bool {
+        self.field == 0 && self.element != 0
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Units(pub BTreeSet<Unit>);
+
+impl Units {
+    /// Whether any of these units overlaps the given one.
+    pub fn touch(&self, unit: Unit) -> bool {
+        let overlaps = |own: &Unit| own.element == unit.element || own.element == 0 || unit.element == 0;
+        self.0.iter().any(|own| own.field == 0 || own.field == unit.field && overlaps(own))
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct History {
+    seen: BTreeMap<ReplicaId, u64>,
+    /// The oldest entry is first.
+    log: Vec<(Unit, Dot)>,
+}
+
+impl History {
+    /// A history in which each of `writes` changed `unit`, after the writes of `context`.
+    pub fn new(context: &[Dot], unit: Unit, writes: &[Dot]) -> History {
+        let context = if context.len() < MAX_WRITERS { context } else { &[] };
+        let seen = context.iter().chain(writes).map(|dot| (dot.replica, dot.seq)).collect();
+        History { seen, log: writes.iter().map(|dot| (unit, *dot)).collect() }
+    }
+
+    fn has_seen(&self, dot: Dot) -> bool {
+        self.seen.get(&dot.replica).is_some_and(|seq| *seq >= dot.seq)
+    }
+
+    /// The units with a change that the other history lacks.
+    pub fn unseen_by(&self, other: &History) -> Units {
+        Units(self.log.iter().filter(|(_, dot)| !other.has_seen(*dot)).map(|(unit, _)| *unit).collect())
+    }
+
+    pub fn creations(&self) -> BTreeSet<Unit> {
+        self.log.iter().map(|(unit, _)| *unit).filter(|unit| unit.is_creation()).collect()
+    }
+
+    /// Whether this object was created after the other one had been deleted.
+    pub fn succeeds(&self, other: &History) -> bool {
+        let mut origins = other.log.iter().filter(|(unit, _)| unit.field == 0);
+        self.log.iter().any(|(unit, dot)| unit.is_creation() && !other.has_seen(*dot))
+            && self.log.iter().all(|(unit, _)| *unit != Unit::ALL)
+            && origins.all(|entry| self.has_seen(entry.1) && !self.log.contains(entry))
+    }
+
+    pub fn join(&self, other: &History) -> History {
+        let mut joined = self.clone();
+        joined.log.extend(other.log.iter().filter(|entry| !self.log.contains(entry)));
+        // Entries that both sides have seen are the first to be evicted.
+        joined.log.sort_by_key(|(_, dot)| !(self.has_seen(*dot) && other.has_seen(*dot)));
+        for (replica, seq) in &other.seen {
+            joined.seen.entry(*replica).and_modify(|own| *own = *seq.max(own)).or_insert(*seq);
+        }
+        joined
+    }
+
+    /// Adds a write that changed these units.
+    pub fn record(mut self, changed: &Units, dot: Dot) -> History {
+        self.seen.insert(dot.replica, dot.seq);
+        self.log.retain(|(unit, _)| !changed.0.contains(unit));
+        self.log.extend(changed.0.iter().map(|unit| (*unit, dot)));
+        let mut excess = self.log.iter().filter(|(unit, _)| *unit != Unit::ALL).count().saturating_sub(MAX_ENTRIES);
+        let mut evicted = BTreeMap::<ReplicaId, u64>::new();
+        self.log.retain(|(unit, dot)| {
+            let is_evicted = *unit == Unit::ALL || excess > 0;
+            if is_evicted {
+                excess -= usize::from(*unit != Unit::ALL);
+                evicted.entry(dot.replica).and_modify(|seq| *seq = dot.seq.max(*seq)).or_insert(dot.seq);
+            }
+            !is_evicted
+        });
+        self.log.splice(..0, evicted.into_iter().map(|(replica, seq)| (Unit::ALL, replica.dot(seq))));
+        self
+    }
+
+    /// The history of a stored value. `None` if it has none, or if an older build has copied it from another write.
+    pub fn of(sibling: Sibling<&Value>) -> Option<History> {
+        let read = codec::decoded(codec::field(sibling.value.raw(), KEY)?, |d| {
+            codec::tuple(d, 3)?;
+            let own = d.u8()?;
+            let seen = codec::list(d, MAX_WRITERS, |d| {
+                codec::tuple(d, 3)?;
+                Ok(ReplicaId { node: NodeId(codec::fixed(d)?), incarnation: Incarnation(d.u64()?) }.dot(d.u64()?))
+            })?;
+            let writer = |index: u8| seen.get(usize::from(index)).copied().ok_or(WireFault("unknown writer"));
+            let log = codec::list(d, MAX_ENTRIES + MAX_WRITERS, |d| {
+                let (field, element, index, seq) = d.decode()?;
+                Ok((Unit { field, element }, writer(index)?.replica.dot(seq)))
+            })?;
+            Ok((writer(own)?, History { seen: seen.iter().map(|dot| (dot.replica, dot.seq)).collect(), log }))
+        });
+        read.ok().filter(|(own, _)| *own == sibling.dot).map(|(_, history)| history)
+    }
+
+    /// The value with this history, for the write `own`. If that is too large, the write counts as changing everything.
+    pub fn attach(&self, value: &Value, own: Dot) -> Value {
+        let within_limits = |history: &History| {
+            let bytes = codec::with_field(value.raw(), KEY, &history.encode(own))?;
+            (history.seen.len() <= MAX_WRITERS && bytes.len() <= MAX_VALUE_BYTES).then(|| Value::from_bytes(&bytes))
+        };
+        within_limits(self)
+            .or_else(|| within_limits(&History::new(&[], Unit::ALL, &[own])))
+            .unwrap_or_else(|| value.clone())
+    }
+
+    fn encode(&self, own: Dot) -> Vec<u8> {
+        let index = |dot: Dot| self.seen.range(..dot.replica).count() as u64;
+        codec::encoded(|e| {
+            e.array(3)?.u64(index(own))?.array(self.seen.len() as u64)?;
+            for (replica, seq) in &self.seen {
+                e.array(3)?.bytes(&replica.node.0)?.u64(replica.incarnation.0)?.u64(*seq)?;
+            }
+            let log = self.log.iter().map(|(unit, dot)| (unit.field, unit.element, index(*dot), dot.seq));
+            e.encode(Vec::from_iter(log))?.ok()
+        })
+    }
+}

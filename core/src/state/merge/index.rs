@@ -1,0 +1,225 @@
+//! The merged values, conflicts and deletion markers of a view.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use imbl::{OrdMap, OrdSet};
+use serde_json::Value as Json;
+
+use super::siblings::{EDITABLE, EditableKind, Merge};
+use crate::crdt::{Cell, Dot, Hlc, NodeId, ReplicaId, Sibling};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+use crate::state::cell_id::CellName;
+use crate::state::{
+    Capability, CellId, Client, Collection, ExchangeRule, Group, Member, Membership, Profile, Scope, StoredSection,
+    Sub, TrustedIssuer, Value, View, status,
+};
+use crate::time::Wall;
+
+/// The collections whose deletions store a marker, because an empty cell loses against a concurrent write. The other
+/// objects record their deletion in another cell or field.
+const MARKED: [Collection; 5] = [
+    Membership::COLLECTION,
+    Group::COLLECTION,
+    Scope::COLLECTION,
+    TrustedIssuer::COLLECTION,
+    ExchangeRule::COLLECTION,
+];
+/// The CBOR number 0, which older builds cannot read as an object.
+const MARKER: &[u8] = &[0];
+
+/// What is derived from the cells with concurrent values or deletion markers. It changes with the cells.
+#[derive(Clone, Debug, Default)]
+pub struct MergeIndex {
+    merges: OrdMap<CellId, Arc<Merge>>,
+    conflicts: OrdSet<CellId>,
+    markers: OrdSet<CellId>,
+}
+
+/// An object whose concurrent edits could not all be kept. Its next write ends the conflict.
+pub struct Conflict<'a> {
+    /// The object.
+    pub cell: &'a CellId,
+    /// The fields, or bundles of fields, in which the edits conflict.
+    pub fields: &'a BTreeSet<String>,
+    /// Whether the object grants less than any of its versions until the conflict is resolved.
+    pub is_suspended: bool,
+    /// False if a version has no history, because a member ran an older build when it was written.
+    pub is_merged: bool,
+    view: &'a View,
+    kind: &'static EditableKind,
+}
+
+/// One of the concurrent versions of an object.
+pub struct ConflictVersion {
+    /// The node that wrote it.
+    pub node: NodeId,
+    /// When it was written.
+    pub written: Wall,
+    /// The object's fields if this version is chosen, without secrets.
+    pub result: Json,
+}
+
+pub(in crate::state) fn is_deleted(collection: Collection, cell: &Cell<Value>) -> bool {
+    MARKED.contains(&collection) && cell.siblings().any(|sibling| sibling.value.raw() == MARKER)
+}
+
+fn editable(collection: Collection) -> Option<&'static EditableKind> {
+    EDITABLE.iter().find(|kind| kind.collection == collection)
+}
+
+impl View {
+    /// Builds the index for all cells.
+    pub(crate) fn index_merges(&mut self) {
+        let cells = self.cells.clone();
+        let special =
+            cells.iter().filter(|(id, cell)| cell.siblings().nth(1).is_some() || is_deleted(id.collection, cell));
+        special.for_each(|(id, _)| self.note_merge(id));
+    }
+
+    /// Updates the index after a cell has changed.
+    pub(crate) fn note_merge(&mut self, id: &CellId) {
+        match id.collection {
+            Sub::COLLECTION => return self.note_merge(&CellId::of::<Profile>(id.id.clone())),
+            status::CLIENTS => return self.note_merge(&CellId::of::<Client>(id.id.clone())),
+            collection if MARKED.contains(&collection) || editable(collection).is_some() => {}
+            _ => return,
+        }
+        self.merges.merges.remove(id);
+        self.merges.conflicts.remove(id);
+        self.merges.markers.remove(id);
+        let Some(cell) = self.cells.get(id).filter(|_| self.supports(Capability::FIELD_MERGE)) else { return };
+        if is_deleted(id.collection, cell) {
+            self.merges.markers.insert(id.clone());
+        } else if cell.siblings().nth(1).is_some()
+            && let Some(merge) = editable(id.collection).and_then(|kind| (kind.merge)(&self.versions(id)))
+        {
+            self.merges.conflicts.extend((!merge.conflicts.is_empty()).then(|| id.clone()));
+            self.merges.merges.insert(id.clone(), Arc::new(merge));
+        }
+    }
+
+    /// The values of a cell that belong to the existing object with its name. The order does not depend on this node's
+    /// clock, because the merge is kept.
+    fn versions(&self, CellId { collection, id }: &CellId) -> Vec<Sibling<&Value>> {
+        let mut all = Vec::from_iter(self.cell(*collection, id).into_iter().flat_map(Cell::siblings));
+        match *collection {
+            _ if all.is_empty() => {}
+            Profile::COLLECTION => {
+                all =
+                    self.get::<Sub>(id).into_iter().flat_map(|sub| self.all_of_person::<Profile>(*sub, id)).collect();
+            }
+            Client::COLLECTION if self.is_denied(status::CLIENTS, id) => all.clear(),
+            StoredSection::COLLECTION => {
+                let rank =
+                    |it: &Sibling<&Value>| it.value.read().map(|it: &StoredSection| (it.is_removed, it.removals));
+                let greatest = all.iter().filter_map(rank).max().filter(|(is_removed, _)| !is_removed);
+                all.retain(|it| rank(it) == greatest);
+            }
+            // A value from the users file never conflicts with another.
+            _ if all.iter().any(|it| it.hlc != Hlc::LOWEST) => all.retain(|it| it.hlc != Hlc::LOWEST),
+            _ => {}
+        }
+        all.sort_by_key(|sibling| (sibling.hlc, sibling.dot));
+        all
+    }
+
+    /// The merge of a cell's concurrent values, if they differ and each has a history.
+    pub(in crate::state) fn merged(&self, collection: Collection, id: &str) -> Option<&Value> {
+        self.merges.merges.get(&CellName(collection, id))?.value.as_ref()
+    }
+
+    /// Whether a merge is unsafe, so that the object grants nothing.
+    pub(crate) fn is_suspended(&self, collection: Collection, id: &str) -> bool {
+        self.merges.merges.get(&CellName(collection, id)).is_some_and(|merge| merge.is_withheld)
+    }
+
+    pub(crate) fn has_conflict(&self, collection: Collection, id: &str) -> bool {
+        self.merges.conflicts.contains(&CellName(collection, id))
+    }
+
+    /// Refuses an edit of a suspended object, which would make the loss of its grants permanent.
+    pub(crate) fn check_not_suspended(&self, collection: Collection, id: &str) -> Result<(), Invalid> {
+        if self.is_suspended(collection, id) && editable(collection).is_some_and(|kind| kind.needs_resolution) {
+            let problem =
+                "conflicting changes have suspended this object: choose a version in the console, or delete it";
+            return Err(Invalid::new("conflict", problem));
+        }
+        Ok(())
+    }
+
+    /// Older builds would read the same cells differently, so histories and markers wait until none is a member.
+    fn writes_histories(&self) -> bool {
+        let mut peers = self.pinned.keys().filter_map(|node| self.nodes.get(node));
+        self.supports(Capability::FIELD_MERGE)
+            && peers.all(|peer| peer.capabilities.contains(&Capability::FIELD_MERGE))
+    }
+
+    /// The value to store for the next write of `writer`.
+    pub(crate) fn with_history(&self, id: &CellId, value: Value, writer: ReplicaId) -> Value {
+        let Some(kind) = editable(id.collection).filter(|_| self.writes_histories()) else { return value };
+        let context: Vec<Dot> = self.cells.get(id).into_iter().flat_map(Cell::context).collect();
+        let dot = writer.dot(self.cells.vector().get(writer) + 1);
+        (kind.stamp)(&self.versions(id), &context, &value, dot).unwrap_or(value)
+    }
+
+    /// The value that deletes an object, if emptying its cell is not enough.
+    pub(crate) fn deletion_marker(&self, collection: Collection) -> Option<Value> {
+        let is_needed = MARKED.contains(&collection) && !self.pinned.is_empty() && self.writes_histories();
+        (is_needed && !mutants::on(Mutant::DeletionLosesMerge)).then(|| Value::from_bytes(MARKER))
+    }
+
+    /// Whether a cell had a deletion marker when the index was last updated.
+    pub(crate) fn had_marker(&self, id: &CellId) -> bool {
+        self.merges.markers.contains(id)
+    }
+
+    /// The cells with a deletion marker.
+    pub(crate) fn marked_cells(&self) -> impl Iterator<Item = (&CellId, &Cell<Value>)> {
+        self.merges.markers.iter().filter_map(|id| Some((id, self.cells.get(id)?)))
+    }
+
+    /// The objects with conflicting edits.
+    pub fn conflicts(&self) -> impl Iterator<Item = Conflict<'_>> {
+        self.merges.conflicts.iter().filter_map(|cell| {
+            let (merge, kind) = (self.merges.merges.get(cell)?, editable(cell.collection)?);
+            let (is_suspended, is_merged) = (merge.is_withheld, merge.value.is_some());
+            Some(Conflict { cell, fields: &merge.conflicts, is_suspended, is_merged, view: self, kind })
+        })
+    }
+}
+
+impl Conflict<'_> {
+    /// Identifies the object together with its present versions.
+    pub fn id(&self) -> String {
+        let dots: String = self.view.versions(self.cell).iter().map(|version| format!(" {}", version.dot)).collect();
+        blake3::hash(format!("{:?}{dots}", self.cell).as_bytes()).to_hex()[..32].to_owned()
+    }
+
+    /// The versions, the latest last.
+    pub fn versions(&self) -> Vec<ConflictVersion> {
+        let describe = |(index, it): (usize, Sibling<&Value>)| ConflictVersion {
+            node: it.dot.replica.node,
+            written: it.hlc.wall(),
+
+            result: self.resolution(Some(index)).as_ref().map(self.kind.describe).unwrap_or_default(),
+        };
+        self.view.versions(self.cell).into_iter().enumerate().map(describe).collect()
+    }
+
+    /// The merged fields, if an administrator can keep them.
+    pub fn merged(&self) -> Option<Json> {
+        self.resolution(None).as_ref().map(self.kind.describe)
+    }
+
+    /// The value that resolves the conflict in favor of a version, or of the merge.
+    pub(crate) fn resolution(&self, version: Option<usize>) -> Option<Value> {
+        let Some(index) = version else {
+            return self.view.merged(self.cell.collection, &self.cell.id).filter(|_| !self.is_suspended).cloned();
+        };
+        let versions = self.view.versions(self.cell);
+        let chosen = versions.get(index)?.value;
+        Some((self.kind.prefer)(&versions, chosen).unwrap_or_else(|| chosen.clone()))
+    }
+}

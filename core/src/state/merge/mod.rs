@@ -1,0 +1,101 @@
+//! Merges concurrent edits of an object field by field.
+//!
+//! A *unit* is a field, an element of a list, or a bundle of fields that only make sense together. Each stored value has
+//! a [history](history) of the last write to each unit. A change that only one side made wins. If both sides changed a
+//! unit, its [rule](rules) selects the stricter value. `docs/internals/merging.md` explains the design.
+
+mod apps;
+mod history;
+mod index;
+mod objects;
+mod rules;
+mod settings;
+mod siblings;
+
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
+use self::history::{Unit, Units};
+pub(super) use self::index::is_deleted;
+pub use self::index::{Conflict, ConflictVersion, MergeIndex};
+use self::rules::{Merger, Rivals, Side};
+pub(super) use self::siblings::merge_section;
+use super::Member;
+
+/// An object that administrators or users edit.
+pub(crate) trait Editable: Member + Clone {
+    /// Whether an unsafe merge blocks edits until an administrator has chosen a version.
+    const NEEDS_RESOLUTION: bool = false;
+    /// Whether the object exists, with default values, before its first write and after its removal.
+    const IS_PERMANENT: bool = false;
+
+    /// Applies the rule of each field. Implementations destructure `self`, so that a new field needs a rule.
+    fn merge(&mut self, theirs: &Self, merger: &mut Merger<'_>);
+
+    /// Whether a merged value is consistent, and not laxer than all the values from which it was made.
+    fn is_safe(&self, _sources: &[&Self]) -> bool {
+        true
+    }
+
+    /// Removes what the object grants, because its merge is unsafe.
+    fn withhold(&mut self);
+
+    /// Distinguishes objects that were created under one name. The greater one keeps the name.
+    fn identity(&self) -> Option<(u64, [u8; 16])> {
+        None
+    }
+
+    /// Clears the fields that differ each time that the same object is created.
+    fn clear_identity(&mut self) {}
+
+    /// The fields for an administrator, without secrets.
+    fn describe(&self) -> Json;
+}
+
+/// The result of merging two values.
+struct Combined<T> {
+    value: T,
+    /// The fields that both sides changed differently.
+    conflicts: BTreeSet<String>,
+    has_rivals: bool,
+}
+
+/// Merges two values. `choose` is called with the field and the unit of each difference.
+fn combine<T: Editable>(
+    ours: &T,
+    theirs: &T,
+    rivals: Rivals,
+    choose: &mut dyn FnMut(&str, Unit) -> Side,
+) -> Combined<T> {
+    let (mut value, mut merger) = (ours.clone(), Merger::new(rivals, choose));
+    value.merge(theirs, &mut merger);
+    Combined { value, conflicts: merger.conflicts, has_rivals: merger.has_rivals }
+}
+
+/// The units in which two values differ.
+fn changed_units<T: Editable>(one: &T, other: &T) -> Units {
+    let mut units = Units::default();
+    combine(one, other, Rivals::Ours, &mut |_, unit| {
+        units.0.insert(unit);
+        Side::Ours
+    });
+    units
+}
+
+fn changed_fields<T: Editable>(one: &T, other: &T) -> BTreeSet<String> {
+    combine(one, other, Rivals::Ours, &mut |_, _| Side::Both).conflicts
+}
+
+fn is_usable<T: Editable>(value: &T, sources: &[&T]) -> bool {
+    value.check().is_ok() && value.is_safe(sources)
+}
+
+/// The value that a configuration applies. What changed between `applied` and `wanted` takes effect. Elsewhere, the
+/// `current` value stays if it is stricter, or if it is a new key or address.
+pub(crate) fn keep_protective_changes<T: Editable>(applied: Option<&T>, wanted: &T, current: &T) -> T {
+    let edited = applied.map(|applied| changed_units(applied, wanted)).unwrap_or_default();
+    let mut choose = |_: &str, unit| if edited.touch(unit) { Side::Ours } else { Side::Both };
+    let Combined { value, has_rivals, .. } = combine(wanted, current, Rivals::Theirs, &mut choose);
+    if value == *wanted || !has_rivals && is_usable(&value, &[wanted, current]) { value } else { current.clone() }
+}

@@ -1,0 +1,133 @@
+//! The merge rules of profiles, groups, scopes, trusted issuers and exchange rules.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value as Json, json};
+
+use super::Editable;
+use super::rules::{Merger, Rivals, merge_fields};
+use crate::state::{ClaimTypes, Claims, ExchangeRule, Group, Profile, Scope, TrustedIssuer};
+
+type TypedClaims = (Option<Claims>, Option<ClaimTypes>);
+
+impl Merger<'_> {
+    /// Each claim is a unit, with its type. If both sides changed it, the values that both have remain.
+    fn claims(&mut self, field: &str, ours: &mut TypedClaims, theirs: &TypedClaims) {
+        if ours == theirs {
+            return;
+        }
+        let (mut claims, mut types) = (Claims::new(), ClaimTypes::new());
+        for name in BTreeSet::from_iter(ours.0.iter().chain(&theirs.0).flat_map(Claims::keys)) {
+            let [mut claim, other] = [&*ours, theirs].map(|(claims, types)| {
+                Some((claims.as_ref()?.get(name)?.clone(), types.as_ref().and_then(|types| types.get(name)).cloned()))
+            });
+            if self.is_contested(field, Some(name), &mut claim, &other) {
+                claim = claim.zip(other).and_then(|(mut claim, other)| {
+                    claim.0.retain(|value| other.0.contains(value));
+                    if claim.0.is_empty() { (self.rivals == Rivals::Theirs).then_some(other) } else { Some(claim) }
+                });
+            }
+            if let Some((values, json_type)) = claim {
+                claims.insert(name.clone(), values);
+                types.extend(json_type.map(|json_type| (name.clone(), json_type)));
+            }
+        }
+        *ours = ((!claims.is_empty()).then_some(claims), (!types.is_empty()).then_some(types));
+    }
+}
+
+impl Editable for Profile {
+    fn merge(&mut self, theirs: &Profile, merger: &mut Merger<'_>) {
+        merge_fields! { Profile, self, theirs, merger;
+            address: email + email_verified, phone_number + phone_number_verified;
+            claims: claims + claim_types;
+            requirement: protected;
+            later: name + chosen_name, given_name, family_name, middle_name, nickname, profile, picture, website,
+                gender, birthdate, zoneinfo, locale, address;
+            => except sub
+        }
+        self.sub = self.sub.or(theirs.sub);
+    }
+
+    /// A profile is never suspended, so its merged fields stay.
+    fn withhold(&mut self) {
+        (self.claims, self.claim_types) = (None, None);
+    }
+
+    fn describe(&self) -> Json {
+        json!(self)
+    }
+}
+
+impl Editable for Group {
+    fn merge(&mut self, theirs: &Group, merger: &mut Merger<'_>) {
+        merge_fields! { Group, self, theirs, merger;
+            claims: claims + claim_types;
+            requirement: protected;
+            later: description;
+        }
+    }
+
+    fn withhold(&mut self) {
+        (self.claims, self.claim_types) = (None, None);
+    }
+
+    fn describe(&self) -> Json {
+        json!(self)
+    }
+}
+
+impl Editable for Scope {
+    fn merge(&mut self, theirs: &Scope, merger: &mut Merger<'_>) {
+        merge_fields! { Scope, self, theirs, merger; later: description; }
+    }
+
+    fn withhold(&mut self) {}
+
+    fn describe(&self) -> Json {
+        json!(self)
+    }
+}
+
+impl Editable for TrustedIssuer {
+    const NEEDS_RESOLUTION: bool = true;
+
+    fn merge(&mut self, theirs: &TrustedIssuer, merger: &mut Merger<'_>) {
+        merge_fields! { TrustedIssuer, self, theirs, merger;
+            keys: issuer + jwks + jwks_uri, audience;
+            mappings: subjects;
+            less: introspected;
+        }
+    }
+
+    /// A subject has a meaning only at the issuer for which it was entered.
+    fn is_safe(&self, sources: &[&TrustedIssuer]) -> bool {
+        let same = || sources.iter().filter(|source| source.issuer == self.issuer);
+        self.subjects.keys().all(|subject| same().any(|source| source.subjects.contains_key(subject)))
+    }
+
+    fn withhold(&mut self) {
+        (self.subjects, self.introspected) = Default::default();
+    }
+
+    fn describe(&self) -> Json {
+        json!(self)
+    }
+}
+
+impl Editable for ExchangeRule {
+    const NEEDS_RESOLUTION: bool = true;
+
+    fn merge(&mut self, theirs: &ExchangeRule, merger: &mut Merger<'_>) {
+        merge_fields! { ExchangeRule, self, theirs, merger; grants: audience, scopes; }
+    }
+
+    /// A rule without an audience is invalid, so it permits nothing.
+    fn withhold(&mut self) {
+        self.audience.clear();
+    }
+
+    fn describe(&self) -> Json {
+        json!(self)
+    }
+}

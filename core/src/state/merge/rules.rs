@@ -1,0 +1,229 @@
+//! The rules that fields declare. Each updates our value from theirs, and ours is the later one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::history::Unit;
+
+/// The element that stands for the order of a list. No real element contains a control character.
+const ORDER: &str = "\0";
+
+/// Which side changed a unit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Side {
+    Ours,
+    Theirs,
+    Both,
+}
+
+/// What happens if both sides changed a key or an address, so that neither value is the stricter.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rivals {
+    Distrust,
+    Ours,
+    Theirs,
+}
+
+/// A merge of two values in progress.
+pub(crate) struct Merger<'a> {
+    choose: &'a mut dyn FnMut(&str, Unit) -> Side,
+    pub(super) rivals: Rivals,
+    pub(super) conflicts: BTreeSet<String>,
+    /// Whether a conflict has no safe result.
+    pub(super) has_rivals: bool,
+}
+
+/// Applies a rule to each field of a struct. Each line has the rule, an optional name, and one or more fields that
+/// form a unit. The fields after `except` are left to the caller. Names are part of the stored format.
+macro_rules! merge_fields {
+    ($type:ident, $ours:expr, $theirs:expr, $merger:expr;
+     $($rule:ident: $($($name:literal =)? $first:ident $(+ $more:ident)*),+;)+ $(=> except $($other:ident),+)?) => {{
+        let $type { $($($first, $($more,)*)+)+ $($($other: _,)+)? } = &mut *$ours;
+        $($(merge_fields!(@unit $merger, $theirs, $rule, [$($name,)? stringify!($first)][0], $first $(, $more)*);)+)+
+    }};
+    (@unit $merger:expr, $theirs:expr, $rule:ident, $name:expr, $field:ident) => {
+        $merger.$rule($name, $field, &$theirs.$field)
+    };
+    (@unit $merger:expr, $theirs:expr, $rule:ident, $name:expr, $($field:ident),+) => {{
+        let mut bundle = ($(std::mem::take($field)),+);
+        $merger.$rule($name, &mut bundle, &($($theirs.$field.to_owned()),+));
+        ($(*$field),+) = bundle;
+    }};
+}
+pub(super) use merge_fields;
+
+impl<'a> Merger<'a> {
+    pub(super) fn new(rivals: Rivals, choose: &'a mut dyn FnMut(&str, Unit) -> Side) -> Merger<'a> {
+        Merger { choose, rivals, conflicts: BTreeSet::new(), has_rivals: false }
+    }
+
+    /// Merges one unit, and returns true if both sides changed it. Ours is then unchanged.
+    pub(super) fn is_contested<T: Clone + PartialEq>(
+        &mut self,
+        field: &str,
+        element: Option<&str>,
+        ours: &mut T,
+        theirs: &T,
+    ) -> bool {
+        let side = if ours == theirs { Side::Ours } else { (self.choose)(field, Unit::of(field, element)) };
+        match side {
+            Side::Ours => {}
+            Side::Theirs => ours.clone_from(theirs),
+            Side::Both => _ = self.conflicts.insert(field.to_owned()),
+        }
+        side == Side::Both
+    }
+
+    /// The value with the greater rank is stricter.
+    pub(super) fn ranked<T: Clone + PartialEq, R: Ord>(
+        &mut self,
+        field: &str,
+        ours: &mut T,
+        theirs: &T,
+        rank: impl Fn(&T) -> R,
+    ) {
+        if self.is_contested(field, None, ours, theirs) && rank(theirs) > rank(ours) {
+            ours.clone_from(theirs);
+        }
+    }
+
+    /// The field grants nothing, and the later value wins.
+    pub(super) fn later<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+        self.is_contested(field, None, ours, theirs);
+    }
+
+    pub(super) fn greater<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+        self.ranked(field, ours, theirs, T::clone);
+    }
+
+    pub(super) fn less<T: Clone + Ord>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+        self.ranked(field, ours, theirs, |value| std::cmp::Reverse(value.clone()));
+    }
+
+    /// A flag whose stricter value is true.
+    pub(super) fn requirement(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
+        self.ranked(field, ours, theirs, |value| *value == Some(true));
+    }
+
+    /// A flag whose stricter value is false, whatever its default.
+    pub(super) fn permission(&mut self, field: &str, ours: &mut Option<bool>, theirs: &Option<bool>) {
+        self.ranked(field, ours, theirs, |value| value.map_or(1, |is_on| if is_on { 0 } else { 2 }));
+    }
+
+    /// An optional upper bound.
+    pub(super) fn limit(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
+        self.ranked(field, ours, theirs, |value| value.map(std::cmp::Reverse));
+    }
+
+    /// Any value is stricter than none.
+    pub(super) fn constraint(&mut self, field: &str, ours: &mut Option<String>, theirs: &Option<String>) {
+        self.ranked(field, ours, theirs, Option::is_some);
+    }
+
+    /// A value that affects access, but has no order. Returns true if neither side's value can be trusted.
+    pub(super) fn sensitive<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) -> bool {
+        let is_contested = self.is_contested(field, None, ours, theirs);
+        if is_contested && self.rivals == Rivals::Theirs {
+            ours.clone_from(theirs);
+        }
+        is_contested && self.rivals == Rivals::Distrust
+    }
+
+    /// What authenticates a party. Rival values suspend the object.
+    pub(super) fn keys<T: Clone + PartialEq>(&mut self, field: &str, ours: &mut T, theirs: &T) {
+        self.has_rivals |= self.sensitive(field, ours, theirs);
+    }
+
+    /// An address and its verification. Of rival values, the later stays, unverified.
+    pub(super) fn address(
+        &mut self,
+        field: &str,
+        ours: &mut (Option<String>, Option<bool>),
+        theirs: &(Option<String>, Option<bool>),
+    ) {
+        if self.sensitive(field, ours, theirs) {
+            ours.1 = ours.0.as_ref().map(|_| false);
+        }
+    }
+
+    /// A list in which each element grants something, so that a removal wins.
+    pub(super) fn grants<L: List>(&mut self, field: &str, ours: &mut L, theirs: &L) {
+        self.elements(field, ours, theirs, false);
+    }
+
+    /// A list in which an addition wins.
+    pub(super) fn restrictions<L: List>(&mut self, field: &str, ours: &mut L, theirs: &L) {
+        self.elements(field, ours, theirs, true);
+    }
+
+    /// A list of grants whose absence grants everything, or the defaults.
+    pub(super) fn filter(&mut self, field: &str, ours: &mut Option<Vec<String>>, theirs: &Option<Vec<String>>) {
+        match (ours.as_mut(), theirs) {
+            (Some(ours), Some(theirs)) => self.grants(field, ours, theirs),
+            _ => self.ranked(field, ours, theirs, Option::is_some),
+        }
+    }
+
+    /// A list of grants whose absence grants nothing.
+    pub(super) fn optional_grants(
+        &mut self,
+        field: &str,
+        ours: &mut Option<Vec<String>>,
+        theirs: &Option<Vec<String>>,
+    ) {
+        let mut merged = ours.clone().unwrap_or_default();
+        self.grants(field, &mut merged, &theirs.clone().unwrap_or_default());
+        *ours = (!merged.is_empty() || ours.is_some() && theirs.is_some()).then_some(merged);
+    }
+
+    /// A map in which each entry grants something. An entry with rival values is removed.
+    pub(super) fn mappings(
+        &mut self,
+        field: &str,
+        ours: &mut BTreeMap<String, String>,
+        theirs: &BTreeMap<String, String>,
+    ) {
+        for key in BTreeSet::from_iter(ours.keys().chain(theirs.keys()).cloned()) {
+            let mut value = ours.remove(&key);
+            if !self.is_contested(field, Some(&key), &mut value, &theirs.get(&key).cloned()) {
+                ours.extend(value.map(|value| (key, value)));
+            }
+        }
+    }
+
+    fn elements<L: List>(&mut self, field: &str, list: &mut L, theirs: &L, addition_wins: bool) {
+        if list == theirs {
+            return;
+        }
+        let (ours, theirs) = (Vec::from_iter(list.clone()), Vec::from_iter(theirs.clone()));
+        let [in_ours, in_theirs] = [&ours, &theirs].map(BTreeSet::from_iter);
+        let common = &in_ours & &in_theirs;
+        let mut kept = common.clone();
+        for element in in_ours.symmetric_difference(&in_theirs) {
+            let (mut is_present, in_other) = (in_ours.contains(element), in_theirs.contains(element));
+            if self.is_contested(field, Some(element.as_str()), &mut is_present, &in_other) {
+                is_present = addition_wins;
+            }
+            kept.extend(is_present.then_some(*element));
+        }
+        let [our_order, their_order] =
+            [&ours, &theirs].map(|all| Vec::from_iter(all.iter().filter(|it| common.contains(it))));
+        let mut order = our_order.clone();
+        self.is_contested(field, Some(ORDER), &mut order, &their_order);
+        let (first, second) = if order == our_order { (&ours, &theirs) } else { (&theirs, &ours) };
+        // The other list's additions follow their predecessors, because a first element may be a default.
+        let (mut merged, mut next) = (Vec::from_iter(first.iter().filter(|it| kept.contains(it))), 0);
+        for element in second.iter().filter(|it| kept.contains(it)) {
+            match merged.iter().position(|it| *it == element) {
+                Some(position) => next = position,
+                None => merged.insert(next, element),
+            }
+            next += 1;
+        }
+        *list = merged.into_iter().cloned().collect();
+    }
+}
+
+pub(super) trait List: Clone + PartialEq + IntoIterator<Item = String> + FromIterator<String> {}
+
+impl List for Vec<String> {}
+impl List for BTreeSet<String> {}

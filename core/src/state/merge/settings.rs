@@ -1,0 +1,144 @@
+//! The merge rules of the policies and of the other sections of the settings.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value as Json, json};
+
+use super::Editable;
+use super::rules::{Merger, merge_fields};
+use crate::config::{Policies, TwoFactorScope};
+use crate::state::settings_merge::{TRUST_FLAGS, UNANIMOUS};
+use crate::state::{ClusterPolicies, SectionSettings, SettingValue, StoredSection};
+
+/// The keys that neither grant access nor depend on the server.
+const COSMETIC: [&str; 11] = [
+    "title",
+    "name",
+    "accent",
+    "texts",
+    "help",
+    "from",
+    "timeout_ms",
+    "connections",
+    "recheck_interval_s",
+    "nodes_interval_s",
+    "kerberos_manual",
+];
+/// The keys that select users and their groups.
+const SELECTORS: [&str; 7] =
+    ["people", "filter", "login", "groups_claim", "groups_attribute", "groups_base", "hbac_service"];
+
+type Values = BTreeMap<String, SettingValue>;
+
+/// Moves some keys out of both sides, merges them as one unit, and returns the result.
+fn merge_keys(
+    sides: &mut [SectionSettings; 2],
+    keys: &[&str],
+    rule: impl FnOnce(&mut SectionSettings, &SectionSettings),
+) -> Values {
+    let [mut ours, theirs] = sides.each_mut().map(|side| {
+        let values = keys.iter().filter_map(|key| side.values.remove_entry(*key)).collect();
+        SectionSettings { values, ..SectionSettings::default() }
+    });
+    rule(&mut ours, &theirs);
+    ours.values
+}
+
+impl Editable for StoredSection {
+    /// All keys without a rule of their own form one unit with the secrets, so that one server's address is never
+    /// combined with another's password.
+    fn merge(&mut self, theirs: &StoredSection, merger: &mut Merger<'_>) {
+        let StoredSection { settings, original_issuer, is_removed: _, removals: _ } = self;
+        let (mut sides, mut merged) = ([settings.clone(), theirs.settings.clone()], Values::new());
+        for key in COSMETIC {
+            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.later(key, ours, theirs)));
+        }
+        for key in SELECTORS {
+            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| _ = merger.sensitive(key, ours, theirs)));
+        }
+        for (key, default, stricter) in TRUST_FLAGS {
+            let rank = |side: &SectionSettings| side.flag(key).unwrap_or(default) == stricter;
+            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.ranked(key, ours, theirs, rank)));
+        }
+        for (key, keys) in UNANIMOUS {
+            merged.extend(merge_keys(&mut sides, keys, |ours, theirs| {
+                if merger.sensitive(key, ours, theirs) {
+                    ours.values.remove(key);
+                }
+            }));
+        }
+        for key in ["groups", "realms"] {
+            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
+                let mut list = ours.list(key).to_vec();
+                merger.grants(key, &mut list, &theirs.list(key).to_vec());
+                ours.set_list(key, list);
+            }));
+        }
+        let key = "allowed_groups";
+        merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
+            let [mut list, other] =
+                [&*ours, theirs].map(|side| Some(side.list(key).to_vec()).filter(|it| !it.is_empty()));
+            merger.filter(key, &mut list, &other);
+            match list {
+                // An empty list would allow everyone.
+                Some(list) if list.is_empty() => {
+                    merger.has_rivals = true;
+                    merger.conflicts.insert(key.to_owned());
+                }
+                list => ours.set_list(key, list.unwrap_or_default()),
+            }
+        }));
+        let [own, other] = sides;
+        let mut connection = (own, original_issuer.take());
+        merger.later("connection", &mut connection, &(other, theirs.original_issuer.clone()));
+        (*settings, *original_issuer) = connection;
+        settings.values.extend(merged);
+    }
+
+    /// The settings stay as they are, and the provider is not offered.
+    fn withhold(&mut self) {}
+
+    fn identity(&self) -> Option<(u64, [u8; 16])> {
+        Some((self.removals.into(), [self.is_removed.into(); 16]))
+    }
+
+    fn describe(&self) -> Json {
+        let to_json = |value: &SettingValue| match value {
+            SettingValue::Text(text) => json!(text),
+            SettingValue::Flag(flag) => json!(flag),
+            SettingValue::Number(number) => json!(number),
+            SettingValue::List(items) => json!(items),
+        };
+        self.settings.values.iter().map(|(key, value)| (key.clone(), to_json(value))).collect()
+    }
+}
+
+impl Editable for ClusterPolicies {
+    const IS_PERMANENT: bool = true;
+
+    fn merge(&mut self, theirs: &ClusterPolicies, merger: &mut Merger<'_>) {
+        let ClusterPolicies { policies, since, author } = self;
+        merge_fields! { Policies, policies, theirs.policies, merger;
+            greater: two_factor, check_passwords, min_password_length, suspend_app_passwords;
+            less: two_factor_grace_days;
+            restrictions: two_factor_groups;
+        }
+        let earliest = |audience: String| {
+            let start = *since.get(&audience).into_iter().chain(theirs.since.get(&audience)).min()?;
+            Some((audience, start))
+        };
+        *since = policies.audiences().filter_map(earliest).collect();
+        *author = author.iter().chain(&theirs.author).max_by_key(|author| author.until).cloned();
+    }
+
+    /// Only the number of groups can be invalid, and the requirement then applies to everyone.
+    fn withhold(&mut self) {
+        (self.policies.two_factor, self.policies.two_factor_groups) = (TwoFactorScope::Everyone, Default::default());
+        let start = self.since.values().max().copied().unwrap_or_default();
+        self.since = self.policies.audiences().map(|audience| (audience, start)).collect();
+    }
+
+    fn describe(&self) -> Json {
+        json!(self.policies)
+    }
+}

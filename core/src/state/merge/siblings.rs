@@ -1,0 +1,176 @@
+//! Merges the concurrent values of one cell, and derives the history of the write that replaces them.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
+use super::history::{History, Unit};
+use super::rules::{Rivals, Side};
+use super::{Combined, Editable, changed_fields, changed_units, combine, is_usable};
+use crate::codec;
+use crate::crdt::{Cell, Dot, Sibling};
+use crate::mutants::{self, Mutant};
+use crate::state::{
+    Client, ClusterPolicies, Collection, ExchangeRule, Group, Profile, Scope, StoredSection, TrustedIssuer, Value,
+};
+
+/// The concurrent values of an object, the latest last.
+pub(super) type Versions<'a> = [Sibling<&'a Value>];
+
+/// What the concurrent values of a cell amount to.
+#[derive(Debug)]
+pub(in crate::state) struct Merge {
+    /// `None` if a value has no history. Readers then apply the rule of older builds.
+    pub value: Option<Value>,
+    /// The fields in which an edit was discarded.
+    pub conflicts: BTreeSet<String>,
+    /// Whether the merge is unsafe, so that `value` grants less than its fields' rules would.
+    pub is_withheld: bool,
+}
+
+/// The operations of an editable collection, for code that does not know its type.
+pub(super) struct EditableKind {
+    pub collection: Collection,
+    pub needs_resolution: bool,
+    pub merge: fn(&Versions<'_>) -> Option<Merge>,
+    pub stamp: fn(&Versions<'_>, &[Dot], &Value, Dot) -> Option<Value>,
+    pub prefer: fn(&Versions<'_>, &Value) -> Option<Value>,
+    pub describe: fn(&Value) -> Json,
+}
+
+pub(super) const EDITABLE: &[EditableKind] = &[
+    kind::<Client>(),
+    kind::<Profile>(),
+    kind::<Group>(),
+    kind::<Scope>(),
+    kind::<TrustedIssuer>(),
+    kind::<ExchangeRule>(),
+    kind::<StoredSection>(),
+    kind::<ClusterPolicies>(),
+];
+
+const fn kind<T: Editable>() -> EditableKind {
+    let describe: fn(&Value) -> Json = |value| value.read().map_or(Json::Null, T::describe);
+    EditableKind {
+        collection: T::COLLECTION,
+        needs_resolution: T::NEEDS_RESOLUTION,
+        merge: merge::<T>,
+        stamp: stamp::<T>,
+        prefer: prefer::<T>,
+        describe,
+    }
+}
+
+/// Unlike [`Value::read`], this does not keep the decoded value in memory.
+fn decode<T: Editable>(value: &Value) -> Option<T> {
+    codec::value_of(value.raw()).ok().filter(|value: &T| value.check().is_ok())
+}
+
+fn decode_all<T: Editable>(versions: &Versions<'_>) -> Option<Vec<T>> {
+    versions.iter().map(|version| decode(version.value)).collect()
+}
+
+/// Merges all values, the oldest first. `None` unless each has a history.
+fn fold<T: Editable>(versions: &Versions<'_>, values: &[T]) -> Option<(Combined<T>, History)> {
+    let single = |(version, value): (&Sibling<&Value>, &T)| {
+        Some((
+            Combined { value: value.clone(), conflicts: BTreeSet::new(), has_rivals: false },
+            History::of(*version)?,
+        ))
+    };
+    let all: Vec<_> = versions.iter().zip(values).map(single).collect::<Option<_>>()?;
+    let is_superseded = Vec::from_iter(all.iter().map(|(_, own)| all.iter().any(|(_, other)| other.succeeds(own))));
+    let mut all = Vec::from_iter(
+        all.into_iter().zip(is_superseded).filter_map(|(one, is_superseded)| (!is_superseded).then_some(one)),
+    );
+    all.sort_by_key(|(one, _)| one.value.identity());
+    all.into_iter().reduce(|(theirs, their_history), (ours, our_history)| {
+        let mut merged = merge_pair((&ours.value, &our_history), (&theirs.value, &their_history));
+        merged.conflicts.extend(theirs.conflicts);
+        merged.has_rivals |= theirs.has_rivals;
+        (merged, their_history.join(&our_history))
+    })
+}
+
+fn merge_pair<T: Editable>(
+    (ours, our_history): (&T, &History),
+    (theirs, their_history): (&T, &History),
+) -> Combined<T> {
+    let (mut by_us, mut by_them) = (our_history.unseen_by(their_history), their_history.unseen_by(our_history));
+    // Creating the same object on two nodes, as one import does, changes nothing on either.
+    let is_twin = !our_history.creations().is_empty() && our_history.creations() == their_history.creations();
+    if !is_twin && ours.identity() != theirs.identity() {
+        // Our object keeps the name. Edits of the other can only restrict it.
+        by_them.0.retain(|unit| !unit.is_creation() && *unit != Unit::ALL);
+        let merged = combine(ours, theirs, Rivals::Ours, &mut |_, unit| {
+            if by_them.touch(unit) { Side::Both } else { Side::Ours }
+        });
+        return Combined { conflicts: changed_fields(ours, theirs), ..merged };
+    }
+    for units in [&mut by_us, &mut by_them] {
+        units.0.retain(|unit| !(is_twin && unit.is_creation()));
+    }
+    combine(ours, theirs, Rivals::Distrust, &mut |_, unit| match (by_us.touch(unit), by_them.touch(unit)) {
+        (true, false) => Side::Ours,
+        (false, true) => Side::Theirs,
+        _ => Side::Both,
+    })
+}
+
+fn merge<T: Editable>(versions: &Versions<'_>) -> Option<Merge> {
+    let values = decode_all::<T>(versions).filter(|values| values.iter().any(|value| *value != values[0]))?;
+    let latest = values.last()?;
+    let differences = || values.iter().flat_map(|value| changed_fields(latest, value)).collect();
+    let Some((merged, _)) = fold(versions, &values).filter(|_| !mutants::on(Mutant::LatestEditWins)) else {
+        return Some(Merge { value: None, conflicts: differences(), is_withheld: false });
+    };
+    let (Combined { mut value, mut conflicts, has_rivals }, former) = (merged, versions.last()?.value);
+    let is_usable = is_usable(&value, &Vec::from_iter(&values)) && Value::edit(&value, former).is_ok();
+    if !is_usable {
+        conflicts = differences();
+    }
+    let is_withheld = has_rivals || !is_usable;
+    if is_withheld {
+        if T::NEEDS_RESOLUTION && value.check().is_err() {
+            value.clone_from(latest);
+        }
+        value.withhold();
+    }
+    let value = Value::edit(&value, former).unwrap_or_else(|_| Value::from_bytes(&codec::bytes_of(&value)));
+    Some(Merge { value: Some(value), conflicts, is_withheld })
+}
+
+/// Merges the values that a section has had since its last removal.
+pub(in crate::state) fn merge_section(cell: &Cell<Value>, removals: u32) -> Option<Merge> {
+    let is_current = |it: &Sibling<&Value>| it.value.read().is_some_and(|it: &StoredSection| it.removals == removals);
+    let mut versions = Vec::from_iter(cell.siblings().filter(is_current));
+    versions.sort_by_key(|version| (version.hlc, version.dot));
+    merge::<StoredSection>(&versions)
+}
+
+/// Adds the history to a new value, which the write `dot` stores in place of `versions`.
+fn stamp<T: Editable>(versions: &Versions<'_>, context: &[Dot], value: &Value, dot: Dot) -> Option<Value> {
+    let (mut new, values) = (decode::<T>(value)?, decode_all::<T>(versions).unwrap_or_default());
+    let base = fold(versions, &values).map(|(merged, history)| (merged.value, history)).or_else(|| {
+        let writes = Vec::from_iter(versions.iter().map(|version| version.dot));
+        Some((values.last()?.clone(), History::new(context, Unit::ALL, &writes)))
+    });
+    let history = match base.filter(|(base, _)| base.identity() == new.identity()) {
+        Some((base, history)) => history.record(&changed_units(&base, &new), dot),
+        None if T::IS_PERMANENT => History::new(context, Unit::ALL, &[dot]),
+        None => {
+            new.clear_identity();
+            History::new(context, Unit::creation(&codec::bytes_of(&new)), &[dot])
+        }
+    };
+    Some(history.attach(value, dot))
+}
+
+/// The merged value, with the conflicting fields of one version. `None` if that is not a usable value.
+fn prefer<T: Editable>(versions: &Versions<'_>, version: &Value) -> Option<Value> {
+    let (values, chosen) = (decode_all::<T>(versions)?, decode::<T>(version)?);
+    let (merged, _) = fold(versions, &values)?;
+    let mut choose = |field: &str, _| if merged.conflicts.contains(field) { Side::Ours } else { Side::Theirs };
+    let Combined { value, has_rivals, .. } = combine(&chosen, &merged.value, Rivals::Ours, &mut choose);
+    Value::edit(&value, version).ok().filter(|_| !has_rivals && is_usable(&value, &Vec::from_iter(&values)))
+}
