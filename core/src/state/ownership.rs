@@ -51,6 +51,10 @@ pub struct Ownership {
     /// The name by which the files list a renamed user or group, if that is not its key.
     #[n(5)]
     pub listed_as: Option<String>,
+    /// The object as the files stated it in the last run, in its stored encoding and without secrets.
+    #[n(6)]
+    #[cbor(with = "minicbor::bytes")]
+    pub applied: Option<Vec<u8>>,
 }
 
 /// Marks the write that immediately precedes it as a configuration's. Any later or concurrent write to the same cell
@@ -95,6 +99,7 @@ impl Ownership {
 
     /// Combines the records of concurrent runs.
     fn join(mut self, other: Ownership) -> Ownership {
+        self.applied = self.applied.filter(|own| Some(own) == other.applied.as_ref());
         self.fields.extend(other.fields);
         self.granted.extend(other.granted);
         self.withdrawn.extend(other.withdrawn);

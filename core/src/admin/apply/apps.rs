@@ -8,7 +8,7 @@ use super::objects::fields_of;
 use crate::admin::clients::{as_said, hash_of_given, replace_secret};
 use crate::admin::rename::stored_group;
 use crate::admin::{CreateGiven, EditClient, Given, SetDenial, access, new_client};
-use crate::ask::{Change, Refusal, Stop};
+use crate::ask::{Change, Decision, Refusal, Stop};
 use crate::crypto::JwsAlgorithm;
 use crate::fault::Invalid;
 use crate::oauth::grants::Grant;
@@ -122,9 +122,14 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
             } else {
                 profile_of(&with_common_defaults(draft.on.state, as_said(&json!(profile))?))
             };
-            if let Some(profile) = patch(&wanted, &current, |_| true) {
-                draft.decide(&EditClient { id: draft.key.to_owned(), profile })?;
-            }
+            let id = draft.key;
+            let edit = |wanted: &Fields| {
+                patch(wanted, &current, |_| true).map(|profile| EditClient { id: id.to_owned(), profile })
+            };
+            // The decision normalizes the fields, so that they can be compared.
+            let stated = edit(&wanted).map(|edit| edit.judge(&draft.context())).transpose()?;
+            let result = draft.reconcile(stated.as_ref().map_or(app, |(stated, _)| stated), Some(app), profile_of);
+            edit(&profile_of(&result)).map_or(Ok(()), |edit| draft.decide(&edit))?;
             set_secret(draft)?;
         }
     }
@@ -143,6 +148,7 @@ fn add(draft: &mut Draft<'_>, client: Client) -> Drafted {
         }
         other => other?,
     }
+    draft.record_applied(&draft.state.get::<Client>(draft.key).cloned().unwrap_or(client));
     if let Some(hash) = draft.state.client_secret(draft.key).map(|secret| secret.current) {
         draft.record_secret(SECRET, &hash);
         if !draft.object.secrets.contains_key(SECRET) {
@@ -274,6 +280,15 @@ pub(super) fn disable(draft: &mut Draft<'_>) -> Drafted {
         write_rule(draft, &json!({ "for": [] }))?;
     }
     let Some(mut app) = draft.state.get::<Client>(draft.key).cloned() else { return Ok(()) };
-    app.grants.retain(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
+    // Listing the app again restores the grant types that the run removes here.
+    let mut applied = draft.applied().unwrap_or_else(|| app.clone());
+    let (kept, removed): (Names, Names) = std::mem::take(&mut app.grants)
+        .into_iter()
+        .partition(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
+    (app.grants, applied.grants) = (kept, &applied.grants - &removed);
+    if !removed.is_empty() {
+        draft.record_applied(&applied);
+        draft.store_record()?;
+    }
     Change::edit(&draft.state, draft.key, &app)?.map_or(Ok(()), |change| draft.write(change))
 }

@@ -7,10 +7,14 @@ use serde_json::Value as Json;
 
 use super::{Fields, Object, Run};
 use crate::ask::{Change, Context, Decision, Refusal, Stop};
+use crate::codec;
+use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{AppDenial, AppRule, AppliedMark, Collection, Member, Ownership, View, status};
+use crate::state::{
+    AppDenial, AppRule, AppliedMark, Collection, Editable, Member, Ownership, View, keep_protective_changes, status,
+};
 
 /// The collections in which it matters whether a configuration or an administrator wrote a restriction.
 const MARKED: [Collection; 4] = [status::USERS, status::CLIENTS, AppRule::COLLECTION, AppDenial::COLLECTION];
@@ -62,6 +66,7 @@ impl Draft<'_> {
         if let Some(cell) = change.cell() {
             self.state.note_aliases(cell);
             self.state.note_settings(cell);
+            self.state.note_merge(cell);
         }
         self.changes.push(change);
         match mark {
@@ -99,6 +104,33 @@ impl Draft<'_> {
         }
         (self.record.granted, self.record.withdrawn) = (wanted.clone(), &withdrawn - wanted);
         (&withdrawn & wanted, added)
+    }
+
+    /// Records the value that the files state, and returns the one to apply, which keeps the protective changes that
+    /// were made outside the files. `show` converts both to the fields that the notes name.
+    pub fn reconcile<T: Editable>(&mut self, wanted: &T, current: Option<&T>, show: impl Fn(&T) -> Fields) -> T {
+        let applied = self.applied::<T>();
+        self.record_applied(wanted);
+        let is_forced = self.overwrites() || self.is_foreign || mutants::on(Mutant::ApplyReversesProtection);
+        let Some(current) = current.filter(|current| !is_forced && *current != wanted) else { return wanted.clone() };
+        let result = keep_protective_changes(applied.as_ref(), wanted, current);
+        let (stated, kept) = (show(wanted), show(&result));
+        for field in BTreeSet::from_iter(stated.keys().chain(kept.keys())) {
+            if stated.get(field) != kept.get(field) {
+                self.note(if applied.is_some() { "field_changed" } else { "stricter_kept" }, field);
+            }
+        }
+        result
+    }
+
+    /// The value that the files stated in the last run.
+    pub fn applied<T: Editable>(&self) -> Option<T> {
+        codec::value_of(self.record.applied.as_ref()?).ok()
+    }
+
+    pub fn record_applied<T: Editable>(&mut self, value: &T) {
+        // The record has other fields too.
+        self.record.applied = Some(codec::bytes_of(value)).filter(|bytes| bytes.len() <= MAX_VALUE_BYTES / 2);
     }
 
     /// Whether the wanted secret applies. It does not if an administrator has set a different one.

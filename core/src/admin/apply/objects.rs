@@ -43,15 +43,11 @@ pub(super) fn describe(state: &View, kind: ObjectKind, key: &str) -> Option<Fiel
             fields.retain(|_, value| value.as_str() != Some(""));
             Some(fields)
         }
-        ObjectKind::Group => {
-            let group = state.get::<Group>(key)?;
-            Some(with_typed_claims(fields_of(group), group.claims.as_ref(), group.claim_types.as_ref()))
-        }
+        ObjectKind::Group => state.get(key).map(group_fields),
         ObjectKind::Settings => settings::describe(state, key),
         ObjectKind::User => {
             let user = state.user(key)?;
-            let Profile { claims, claim_types, .. } = user.profile;
-            let mut fields = with_typed_claims(fields_of(user.profile), claims.as_ref(), claim_types.as_ref());
+            let mut fields = profile_fields(user.profile);
             let groups: Vec<&str> = state.groups_of(key).collect();
             fields.extend((!groups.is_empty()).then(|| ("groups".to_owned(), json!(groups))));
             fields.extend(user.is_disabled.then(|| ("disabled".to_owned(), json!(true))));
@@ -81,6 +77,14 @@ pub fn export(state: &View) -> impl Iterator<Item = (ObjectKind, String, Fields)
         fields.remove(apps::CONFLICT);
         Some((kind, key, fields))
     })
+}
+
+pub(super) fn group_fields(group: &Group) -> Fields {
+    with_typed_claims(fields_of(group), group.claims.as_ref(), group.claim_types.as_ref())
+}
+
+pub(super) fn profile_fields(profile: &Profile) -> Fields {
+    with_typed_claims(fields_of(profile), profile.claims.as_ref(), profile.claim_types.as_ref())
 }
 
 pub(super) fn fields_of(value: &impl Serialize) -> Fields {

@@ -9,7 +9,7 @@ use super::draft::{Draft, Drafted};
 use super::objects::fields_of;
 use crate::admin::{RemoveSettings, SaveSettings, SetPolicies};
 use crate::ask::{Actor, Refusal};
-use crate::state::{SectionName, SettingValue, View};
+use crate::state::{ClusterPolicies, Editable, SectionName, SectionSettings, StoredSection, View};
 
 /// The one section that is not a [`SectionName`].
 pub(super) const POLICIES: &str = "policies";
@@ -28,15 +28,16 @@ pub(super) fn describe(state: &View, key: &str) -> Option<Fields> {
         return identity(state, key).map(|_| fields_of(&state.cluster_policies()));
     }
     let name = SectionName::parse(key)?;
-    let to_json = |value: &SettingValue| match value {
-        SettingValue::Text(text) => json!(text),
-        SettingValue::Flag(flag) => json!(flag),
-        SettingValue::Number(number) => json!(number),
-        SettingValue::List(items) => json!(items),
-    };
-    let values = state.section(&name)?.settings.values.iter().map(|(key, value)| (key.clone(), to_json(value)));
+    let values = fields_of(&without_secrets(&state.section(&name)?.settings).describe()).into_iter();
     let logo = state.site_logo().filter(|_| name == SectionName::Pages);
     Some(values.chain(logo.map(|logo| ("logo".to_owned(), json!(STANDARD.encode(&logo.bytes))))).collect())
+}
+
+fn without_secrets(settings: &SectionSettings) -> StoredSection {
+    StoredSection {
+        settings: SectionSettings { values: settings.values.clone(), ..SectionSettings::default() },
+        ..StoredSection::default()
+    }
 }
 
 pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
@@ -47,6 +48,16 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
         None => return Err(Refusal::not_found("section", draft.key).into()),
     };
     let stored = update.based_on.clone().unwrap_or_default();
+    let (stated, current) = (without_secrets(&update.settings), update.based_on.as_ref().map(without_secrets));
+    let result = draft.reconcile(&stated, current.as_ref(), |it| fields_of(&it.describe()));
+    // The files' secrets may belong to another server than the one that stays.
+    if result != stated
+        && Some(&result) == current.as_ref()
+        && update.settings.clone().keep_secrets(&update.section, &stored, |_| true).is_err()
+    {
+        return Ok(());
+    }
+    update.settings.values = result.settings.values;
     for (key, secret) in &object.secrets {
         let (current, wanted) = (stored.secrets.get(key), update.settings.secrets.get(key).cloned());
         let Some(wanted) = wanted else { continue };
@@ -82,7 +93,12 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
 
 fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
     let author = draft.run.actor.user().map(str::to_owned);
-    draft.decide(&SetPolicies { values: json!(fields), replaces: true, author })
+    let request = SetPolicies { values: json!(fields), replaces: true, author };
+    let stored = |policies| ClusterPolicies { policies, since: Default::default(), author: None };
+    let current = identity(&draft.state, POLICIES).map(|_| stored(draft.state.cluster_policies()));
+    let result =
+        draft.reconcile(&stored(request.result(&draft.state)?), current.as_ref(), |it| fields_of(&it.policies));
+    draft.decide(&SetPolicies { values: json!(result.policies), ..request })
 }
 
 pub(super) fn remove(draft: &mut Draft<'_>) -> Drafted {

@@ -8,7 +8,7 @@ use super::draft::{Draft, Drafted, patch, without};
 use super::objects::{self, describe, identity};
 use super::{Action, DENIED_AT, FieldChange, Fields, Object, Run, Step, apps, settings, users};
 use crate::admin::token_guard::permission_for;
-use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, EditGroup, PutPlain, RemovePlain};
+use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutPlain, RemovePlain};
 use crate::ask::{Actor, Change, Context, Refusal};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
@@ -145,7 +145,7 @@ impl Draft<'_> {
         match kind {
             ObjectKind::User => users::set(self, fields, before),
             ObjectKind::App => apps::set(self, fields),
-            ObjectKind::Group => replacement().map_or(Ok(()), |fields| self.decide(&EditGroup { name, fields })),
+            ObjectKind::Group => users::set_group(self, fields, before),
             _ => replacement().map_or(Ok(()), |fields| self.decide(&PutPlain { kind: scopes(), id: name, fields })),
         }
     }
@@ -200,7 +200,7 @@ impl Draft<'_> {
     }
 
     /// Writes the ownership records, or removes them if the object no longer exists.
-    fn store_record(&mut self) -> Drafted {
+    pub(super) fn store_record(&mut self) -> Drafted {
         let (kind, run, before) = (self.object.kind, self.run, self.on.state);
         let identity = identity(&self.state, kind, self.key);
         let id_of = |name: &str| Ownership::id(kind, name, &run.configuration);

@@ -1,13 +1,13 @@
-//! Applies a user: the profile, group memberships and status.
+//! Applies a group, or a user with their profile, group memberships and status.
 
 use serde_json::{Value as Json, json};
 
 use super::draft::{Draft, Drafted, Names, names, patch, without};
-use super::objects::identity;
+use super::objects::{group_fields, identity, profile_fields};
 use super::{DENIED_AT, FieldChange, Fields, Object, apps};
-use crate::admin::{AddUser, EditUser, Password, SetDisabled, SetMembership};
+use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, merged};
 use crate::fault::Invalid;
-use crate::state::{AppDenial, Group, Member, ObjectKind, status};
+use crate::state::{AppDenial, Group, Member, ObjectKind, Profile, status};
 
 /// Whether creating the object requires the node to hash a password.
 pub(super) fn has_password(object: &Object) -> bool {
@@ -18,11 +18,19 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields
     let profile = without(fields, &["groups", "disabled"]);
     let disabled = fields.get("disabled").map_or(Some(false), Json::as_bool);
     let disabled = disabled.ok_or_else(|| Invalid::new("disabled", "must be true or false"))?;
+    let (stated, current) = (merged("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
+    let show = |it: &Profile| {
+        let mut fields = profile_fields(it);
+        fields.retain(|field, _| profile.contains_key(field));
+        fields
+    };
+    let result = show(&draft.reconcile(&stated, current.map(|user| user.profile), show));
+    let wanted = if result == show(&stated) { &profile } else { &result };
     match before {
         None => add(draft, &profile)?,
         // Users edit their own profiles, so a field is removed only if the files have set it.
         Some(before) => {
-            if let Some(profile) = patch(&profile, before, |field| draft.record.fields.contains(field)) {
+            if let Some(profile) = patch(wanted, before, |field| draft.record.fields.contains(field)) {
                 draft.decide(&EditUser { name: draft.key.to_owned(), profile, password: None })?;
             }
         }
@@ -30,6 +38,14 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields
     draft.record.fields = profile.keys().cloned().collect();
     set_groups(draft, &names(fields, "groups")?)?;
     set_disabled(draft, disabled)
+}
+
+pub(super) fn set_group(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> Drafted {
+    let stated: Group = merged("group", json!({}), &json!(fields))?;
+    let result = draft.reconcile(&stated, draft.on.state.get(draft.key), group_fields);
+    let wanted = if result == stated { fields.clone() } else { group_fields(&result) };
+    let fields = before.map_or(Some(json!(wanted)), |before| patch(&wanted, before, |_| true));
+    fields.map_or(Ok(()), |fields| draft.decide(&EditGroup { name: draft.key.to_owned(), fields }))
 }
 
 fn add(draft: &mut Draft<'_>, profile: &Fields) -> Drafted {

@@ -65,6 +65,14 @@ fn note(StepNote { code, subject }: &StepNote) -> String {
         "second_factor_required" => "required a second factor".to_owned(),
         "denied" => format!("denied {subject} access"),
         "secret_rotated" => format!("set a different {subject}"),
+        "field_changed" => {
+            return format!("{subject} was restricted or replaced outside these files; --overwrite reverses that");
+        }
+        "stricter_kept" => {
+            return format!(
+                "the current {subject} stays, because the last applied value is unknown; --overwrite applies the files"
+            );
+        }
         "not_deleted" => return "no longer in the files; --delete deletes it".to_owned(),
         "has_members" => return "still has members; --delete --overwrite deletes it anyway".to_owned(),
         "secret_generated" => {
