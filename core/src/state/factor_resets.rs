@@ -95,9 +95,9 @@ impl View {
         known.filter(|_| is_checked).is_none_or(|known| known.names().0.covers(&self.resets(user, sub).0))
     }
 
-    /// Whether the user's factors were ever reset. An enrolment under a policy counts as a reset.
+    /// Whether the user's factors were ever reset, or lost in an import. An enrolment under a policy counts as a reset.
     pub(super) fn has_factor_resets(&self, user: &str, sub: Sub) -> bool {
-        !self.resets(user, sub).0.is_empty()
+        self.all_of_person::<FactorResets>(sub, user).next().is_some() || !self.resets(user, sub).0.is_empty()
     }
 
     fn resets(&self, user: &str, sub: Sub) -> Names {

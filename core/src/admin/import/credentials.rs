@@ -9,7 +9,7 @@ use crate::fault::Invalid;
 use crate::login::foreign_hash;
 use crate::login::imported::{self, Passkeys, SourcePasskey, SourceTotp};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, Credential, Profile, Sub};
+use crate::state::{Capability, Credential, FactorResets, Profile, Sub};
 
 /// The longest plain password, in bytes, which is the most that a node hashes.
 const MAX_PASSWORD_BYTES: usize = 1024;
@@ -81,6 +81,11 @@ impl Pass<'_> {
                 true => Consequence::PasswordLost(reason.to_owned()),
                 false => Consequence::NeedsLink(reason.to_owned()),
             });
+            // Enrolment then needs an administrator's link. The record counts no reset, so the same import on another
+            // node invalidates no factor.
+            if let Some(resets) = self.on.state.known_resets(name, sub) {
+                changes.push(Change::put(name, &FactorResets { sub, resets })?);
+            }
             return Ok(Credentials { changes, needs_link: true });
         }
         match self.password(position, user, name, (sub, profile))? {
