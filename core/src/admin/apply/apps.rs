@@ -156,6 +156,10 @@ fn set_secret(draft: &mut Draft<'_>) -> Drafted {
     let object = draft.object;
     let Some(Some(secret)) = object.secrets.get(SECRET) else { return Ok(()) };
     let hash = hash_of_given(secret)?;
+    // The plan would confirm a guessed secret to a caller who cannot change it.
+    if !draft.run.can_write() {
+        return Ok(());
+    }
     let current = draft.state.client_secret(draft.key).map(|secret| secret.current);
     if draft.accepts_secret(SECRET, current.as_ref().map(|hash| &hash[..]), &hash) && current != Some(hash) {
         let changes = replace_secret(&draft.context(), draft.key, (secret.as_str(), hash), Some(true))?;
