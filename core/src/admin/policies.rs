@@ -80,6 +80,9 @@ impl Decision for SetPolicies {
         if policies.suspend_app_passwords > former.suspend_app_passwords {
             check_enforced(state, Capability::APP_PASSWORD_SUSPENSION)?;
         }
+        if policies.require_recent_sign_in > former.require_recent_sign_in {
+            check_enforced(state, Capability::RECENT_SIGN_IN)?;
+        }
         let since = |audience: String| {
             let earliest = stored.iter().filter_map(|stored| stored.since.get(&audience)).min().copied();
             (audience, earliest.unwrap_or(on.now.wall))

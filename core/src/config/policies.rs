@@ -32,6 +32,11 @@ pub struct Policies {
     #[n(5)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspend_app_passwords: Option<bool>,
+    /// Whether a session from `/api/auth/login` can make the changes for which an API token needs a grant only within
+    /// 15 minutes of its sign-in. The default is true, unless the cluster was created by a version without this policy.
+    #[n(6)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub require_recent_sign_in: Option<bool>,
 }
 
 /// Who must use two-factor authentication. Later variants are stricter.
@@ -73,6 +78,7 @@ impl Policies {
         check_passwords: false,
         min_password_length: *Policies::PASSWORD_LENGTHS.start(),
         suspend_app_passwords: None,
+        require_recent_sign_in: None,
     };
 
     /// The stricter value of each key.
@@ -85,6 +91,7 @@ impl Policies {
             check_passwords: self.check_passwords || other.check_passwords,
             min_password_length: self.min_password_length.max(other.min_password_length),
             suspend_app_passwords: self.suspend_app_passwords.max(other.suspend_app_passwords),
+            require_recent_sign_in: self.require_recent_sign_in.max(other.require_recent_sign_in),
         }
     }
 

@@ -19,6 +19,9 @@ impl Capability {
     /// The node keeps a sign-out for the maximum age of a session, and not only until one of its cookies expires.
     pub const SESSION_RENEWAL: Capability = Capability(5);
 
+    /// The node enforces the policy `require_recent_sign_in`.
+    pub const RECENT_SIGN_IN: Capability = Capability(25);
+
     /// The node applies replicated settings.
     pub const SETTINGS: Capability = Capability(6);
 
@@ -69,6 +72,7 @@ impl Capability {
         Self::RECOVERY_MARK,
         Self::ISSUER_ARBITER,
         Self::SESSION_RENEWAL,
+        Self::RECENT_SIGN_IN,
         Self::SETTINGS,
         Self::POLICIES,
         Self::API_TOKENS,

@@ -1,6 +1,7 @@
 //! The cluster's policies. Concurrent values and a node's own `[policies]` section combine to the stricter result, so
 //! neither a partition nor a file weakens a policy.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -16,8 +17,9 @@ use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The version of the default policies of a new cluster. Version 1 turns on `suspend_app_passwords`.
-const DEFAULTS_VERSION: u32 = 1;
+/// The version of the default policies of a new cluster. Version 1 turns on `suspend_app_passwords`, and version 2
+/// `require_recent_sign_in`.
+const DEFAULTS_VERSION: u32 = 2;
 const EVERYONE: &str = "everyone";
 const ADMINISTRATORS: &str = "administrators";
 const GROUP_PREFIX: &str = "group:";
@@ -30,6 +32,7 @@ static UNREADABLE: LazyLock<ClusterPolicies> = LazyLock::new(|| {
         two_factor_grace_days: 0,
         check_passwords: true,
         suspend_app_passwords: Some(true),
+        require_recent_sign_in: Some(true),
         ..Policies::LAXEST
     };
     ClusterPolicies { policies, since: BTreeMap::new(), author: None }
@@ -181,7 +184,9 @@ impl View {
 
     /// Fills in the keys whose default depends on the cluster.
     pub(crate) fn with_defaults(&self, mut policies: Policies) -> Policies {
-        policies.suspend_app_passwords.get_or_insert_with(|| self.defaults_version() >= 1);
+        let version = LazyCell::new(|| self.defaults_version());
+        policies.suspend_app_passwords.get_or_insert_with(|| *version >= 1);
+        policies.require_recent_sign_in.get_or_insert_with(|| *version >= 2);
         policies
     }
 

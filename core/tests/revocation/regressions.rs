@@ -347,6 +347,19 @@ fn upgraded_cluster_suspends_app_passwords_only_on_request_and_without_older_mem
     assert_eq!(f.probe(0).view.policies().suspend_app_passwords, Some(true));
 }
 
+#[test]
+fn upgraded_cluster_requires_recent_sign_ins_only_on_request_and_without_older_members() {
+    let f = &mut Fixture::new(2);
+    let require = || SetPolicies { values: json!({ "require_recent_sign_in": true }), replaces: false, author: None };
+    f.put(USER, &Origin { policy_defaults: None });
+    f.configure(1, |config| config.without.capabilities = [Capability::RECENT_SIGN_IN.0].into());
+    assert!(f.ask(require()).is_err());
+    f.configure(1, |config| config.without.capabilities.clear());
+    assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(false));
+    f.must(require());
+    assert_eq!(f.probe(0).view.policies().require_recent_sign_in, Some(true));
+}
+
 #[cfg(feature = "mutants")]
 #[test]
 fn each_mutant_fails_its_test() {

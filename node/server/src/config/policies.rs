@@ -78,6 +78,17 @@ pub(super) const OPTIONS: &[Opt] = &[
             Ok(())
         },
     },
+    Opt {
+        key: "policies.require_recent_sign_in",
+        kind: OptionKind::Flag,
+        default: Some("false"),
+        meaning: "Whether this node requires a sign-in within the last 15 minutes for privileged changes by a \
+                  script's session, even if the cluster's policy is off.",
+        set: |s, v| {
+            s.policies.require_recent_sign_in = v.flag().then_some(true);
+            Ok(())
+        },
+    },
 ];
 
 /// A number that the option's kind has already checked.

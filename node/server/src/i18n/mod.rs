@@ -401,7 +401,7 @@ texts! {
     settings_policies: SettingsPolicies {
         lead, two_factor, two_factor_help, off, administrators, everyone, two_factor_groups, two_factor_groups_help,
         two_factor_grace_days, two_factor_grace_days_help, check_passwords, check_passwords_help,
-        suspend_app_passwords, suspend_app_passwords_help,
+        suspend_app_passwords, suspend_app_passwords_help, require_recent_sign_in, require_recent_sign_in_help,
         min_password_length, min_password_length_help
     }
     public_address: PublicAddress {

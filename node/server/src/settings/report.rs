@@ -75,25 +75,34 @@ pub(crate) fn cluster_warnings(view: &View) -> Vec<Condition> {
         let named = |warning: Condition| Condition { detail: format!("{name}: {}", warning.detail), ..warning };
         all.extend(section_warnings(view, &name).into_iter().map(named));
     }
-    all.extend(suspension_warning(view));
+    if view.upstreams().next().is_some() {
+        let risk =
+            "app passwords keep working after a provider closes their user's account. To limit this to 30 days";
+        let is_on = |policies: Policies| policies.suspend_app_passwords == Some(true);
+        all.extend(policy_warning(view, "suspend_app_passwords", is_on, Capability::APP_PASSWORD_SUSPENSION, risk));
+    }
+    let risk = "a script's session can add administrators and nodes until it expires. To limit this to 15 minutes";
+    let is_on = |policies: Policies| policies.require_recent_sign_in == Some(true);
+    all.extend(policy_warning(view, "require_recent_sign_in", is_on, Capability::RECENT_SIGN_IN, risk));
     all
 }
 
-/// The policy `suspend_app_passwords` only matters to a cluster with a provider.
-fn suspension_warning(view: &View) -> Option<Condition> {
-    view.upstreams().next()?;
-    let older = Vec::from_iter(view.members_without(Capability::APP_PASSWORD_SUSPENSION)).join(", ");
-    let is_on = |policies: Policies| policies.suspend_app_passwords == Some(true);
+/// The warning about a policy that is on by default only in new clusters.
+fn policy_warning(
+    view: &View,
+    key: &str,
+    is_on: fn(Policies) -> bool,
+    capability: Capability,
+    risk: &str,
+) -> Option<Condition> {
+    let older = Vec::from_iter(view.members_without(capability)).join(", ");
     let (name, detail) = match (is_on(view.policies()), older.is_empty()) {
-        (true, false) => (
-            "settings_unsupported",
-            format!("policies: these nodes ignore suspend_app_passwords until they are upgraded: {older}"),
-        ),
+        (true, false) => {
+            ("settings_unsupported", format!("policies: these nodes ignore {key} until they are upgraded: {older}"))
+        }
         // Where the policy is on by default, an administrator has turned it off deliberately.
         (false, true) if !is_on(view.default_policies()) => {
-            let detail = "policies: app passwords keep working after a provider closes their user's account. To \
-                          limit this to 30 days, run `symbolon settings set policies suspend_app_passwords=true`";
-            ("policy_recommended", detail.to_owned())
+            ("policy_recommended", format!("policies: {risk}, run `symbolon settings set policies {key}=true`"))
         }
         _ => return None,
     };

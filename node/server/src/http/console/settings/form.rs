@@ -161,6 +161,7 @@ fn policies() -> Vec<Spec> {
         ("check_passwords", Control::Checkbox),
         ("min_password_length", Control::Number),
         ("suspend_app_passwords", Control::Checkbox),
+        ("require_recent_sign_in", Control::Checkbox),
     ];
     fields.map(|(key, control)| Spec { key, control, default: defaults[key].clone(), is_advanced: false }).into()
 }

@@ -143,6 +143,7 @@ fn policies<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
         "check_passwords" => [text.check_passwords(), text.check_passwords_help()],
         "min_password_length" => [text.min_password_length(), text.min_password_length_help()],
         "suspend_app_passwords" => [text.suspend_app_passwords(), text.suspend_app_passwords_help()],
+        "require_recent_sign_in" => [text.require_recent_sign_in(), text.require_recent_sign_in_help()],
         _ => return None,
     })
 }
