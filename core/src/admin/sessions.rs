@@ -1,7 +1,8 @@
 //! Ending sessions: one by its id, one of a user's list, or all that a user has.
 
-use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation, Stop};
+use crate::ask::{self, Change, Context, Decided, Decision, Outcome, Refusal, Revocation, Stop};
 use crate::login::sign_out::{sign_out, sign_out_expiry};
+use crate::oauth::TakeBack;
 use crate::state::text::check_name;
 use crate::state::{DataKey, EntryId, Profile, WriteKind};
 use crate::time::Wall;
@@ -118,5 +119,26 @@ impl Decision for EndEverything {
         let mut changes = vec![Change::ReplaceWrappingKeys];
         changes.extend(Change::revoke(Revocation::Everything, on.state));
         Ok((administrators, changes))
+    }
+}
+
+/// Revokes an app's access to a user's account, as an administrative request that can be refused.
+pub struct EndAppAccess(pub TakeBack);
+
+impl ask::Question for EndAppAccess {
+    type Answer = Result<(), Refusal>;
+
+    const NAME: &'static str = TakeBack::NAME;
+
+    fn write_kind(&self) -> WriteKind {
+        self.0.write_kind()
+    }
+
+    fn subject(&self) -> String {
+        self.0.subject()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        self.0.decide(on).map(Ok)
     }
 }

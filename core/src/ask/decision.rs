@@ -3,7 +3,7 @@
 use super::{Change, Context, Details, Outcome, Question, Refusal, Work};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{LookupQuorum, MissingData, View, WriteKind};
+use crate::state::{LookupQuorum, MissingData, Permission, View, WriteKind};
 
 /// A value with the changes on which it depends, or what ends the decision early.
 /// The defaults fit a change that an administrator asks for.
@@ -48,6 +48,11 @@ pub trait Decision: Send + Sync + 'static {
         WriteKind::Ordinary
     }
 
+    /// [`Question::answer_permission`].
+    fn answer_permission(&self, _state: &View) -> Option<Permission> {
+        None
+    }
+
     /// [`Question::is_worth_a_line`].
     fn is_worth_a_line(_: &Result<Self::Value, Self::Fault>) -> bool {
         true
@@ -75,6 +80,10 @@ impl<D: Decision> Question for D {
 
     fn write_kind(&self) -> WriteKind {
         Decision::write_kind(self)
+    }
+
+    fn answer_permission(&self, state: &View) -> Option<Permission> {
+        Decision::answer_permission(self, state)
     }
 
     fn is_worth_a_line(answer: &Self::Answer) -> bool {

@@ -28,7 +28,7 @@ pub use revoking::is_revocation;
 
 use crate::crypto::Crypto;
 use crate::fault::Invalid;
-use crate::state::{TokenAccess, TokenDenial, View, WriteKind};
+use crate::state::{Permission, TokenAccess, TokenDenial, View, WriteKind};
 use crate::time::Now;
 
 /// Named fields that a line of the audit trail records besides the subject. Never a secret.
@@ -55,6 +55,11 @@ pub trait Question: Send + Sync + 'static {
     /// The purpose of the question's changes, which decides whether a node with stale data accepts them.
     fn write_kind(&self) -> WriteKind {
         WriteKind::Ordinary
+    }
+
+    /// The permission that an administrative caller needs for an answer that grants access by itself, as a link does.
+    fn answer_permission(&self, _state: &View) -> Option<Permission> {
+        None
     }
 
     /// Whether a refusal leaves a line in the audit trail.
@@ -141,6 +146,26 @@ pub enum Refusal {
         /// Its name.
         name: String,
     },
+    /// The signed-in user may not make the change.
+    #[error(transparent)]
+    Denied(#[from] UserDenial),
+}
+
+/// Why a user may not make an administrative request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum UserDenial {
+    /// The user's role is insufficient.
+    #[error("this request requires membership in the administrators' group")]
+    Role,
+    /// The session or its user is no longer valid.
+    #[error("the session ended while the request was in progress: sign in again")]
+    SessionEnded,
+    /// The sign-in is too old for a privileged change.
+    #[error(
+        "the policy require_recent_sign_in permits this change only within 15 minutes of a full sign-in: \
+         sign in again, or use an API token"
+    )]
+    NotRecent,
 }
 
 impl Refusal {

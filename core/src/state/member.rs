@@ -24,6 +24,8 @@ use super::exchange::ExchangeRule;
 use super::factor::{Authenticator, Passkey, RecoveryCodes};
 use super::factor_resets::{Enrolments, FactorResets};
 use super::group::{Group, Membership};
+use super::guard::Guard::{Account, Administrators, By, NoToken, Ordinary, Settings};
+use super::guard::{self, Guard};
 use super::imported_hash::{ImportedPassword, ImportedSecret};
 use super::issuer::TrustedIssuer;
 use super::mcp::McpServerMark;
@@ -40,62 +42,65 @@ use super::{InvitationUse, SiteLogo, StoredSection, UserInvitation};
 use crate::fault::Invalid;
 
 /// All collections that this build knows. Members of any other are kept and passed on, and never read.
+///
+/// An index or a mark that is only written together with a guarded member is `Ordinary`.
 pub const TABLE: &[Kind] = &[
-    held::<Client>(Commit12eaf8d),
-    held::<ClientSecret>(Commit12eaf8d),
-    held::<ImportedSecret>(CommitE7f74b7),
-    held::<AppLogo>(CommitE7f74b7),
-    denials(status::CLIENTS, "client_statuses", Commit12eaf8d),
-    plain::<Scope>(Commit12eaf8d),
-    held::<WrappingKeyMeta>(Commit12eaf8d),
-    denials(status::KEYS, "key_statuses", Commit12eaf8d),
-    held::<Profile>(Commit12eaf8d),
-    held::<Sub>(Commit12eaf8d),
-    held::<Credential>(Commit12eaf8d),
-    held::<ImportedPassword>(CommitE7f74b7),
-    denials(status::USERS, "user_statuses", Commit12eaf8d),
-    held::<Authenticator>(Commit12eaf8d),
-    held::<Passkey>(Commit12eaf8d),
-    held::<RecoveryCodes>(Commit12eaf8d),
-    held::<super::TotpKey>(CommitE7f74b7),
-    held::<super::PasskeyHandle>(CommitE7f74b7),
-    held::<super::FormerSubjects>(CommitE7f74b7),
-    held::<super::SubjectOwner>(CommitE7f74b7),
-    held::<FactorResets>(CommitE7f74b7),
-    held::<Enrolments>(CommitE7f74b7),
-    held::<ClusterPolicies>(CommitE7f74b7),
-    held::<FilePolicyStart>(CommitE7f74b7),
-    held::<Membership>(Commit12eaf8d),
-    held::<Group>(Commit12eaf8d),
-    held::<Origin>(Commit12eaf8d),
-    held::<super::ImportMarker>(CommitE7f74b7),
-    held::<ApiToken>(CommitE7f74b7),
-    denials(status::API_TOKENS, "api_token_statuses", CommitE7f74b7),
-    held::<AppPassword>(CommitE7f74b7),
-    denials(status::APP_PASSWORDS, "app_password_statuses", CommitE7f74b7),
-    held::<Alias>(CommitE7f74b7),
-    held::<AliasOwner>(CommitE7f74b7),
-    held::<EmailChange>(CommitE7f74b7),
-    held::<UserInvitation>(CommitE7f74b7),
-    held::<InvitationUse>(CommitE7f74b7),
-    denials(status::INVITATIONS, "invitation_statuses", CommitE7f74b7),
-    held::<Consent>(Commit12eaf8d),
-    held::<McpServerMark>(CommitE7f74b7),
-    plain::<ExchangeRule>(Commit12eaf8d),
-    held::<SubjectSalt>(Commit12eaf8d),
-    held::<SamlCertificate>(CommitE7f74b7),
-    held::<AppCertificates>(CommitE7f74b7),
-    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7),
-    held::<StoredSection>(CommitE7f74b7),
-    held::<SiteLogo>(CommitE7f74b7),
-    held::<super::Ownership>(CommitE7f74b7),
-    held::<super::AppliedMark>(CommitE7f74b7),
-    held::<super::AppOrigin>(CommitE7f74b7),
-    held::<UpstreamIdentity>(Commit12eaf8d),
-    plain::<TrustedIssuer>(Commit12eaf8d),
-    held::<SharedSecrets>(Commit12eaf8d),
-    held::<AppRule>(Commit12eaf8d),
-    held::<AppDenial>(Commit12eaf8d),
+    held::<Client>(Commit12eaf8d, Ordinary),
+    held::<ClientSecret>(Commit12eaf8d, Ordinary),
+    held::<ImportedSecret>(CommitE7f74b7, Ordinary),
+    held::<AppLogo>(CommitE7f74b7, Ordinary),
+    denials(status::CLIENTS, "client_statuses", Commit12eaf8d, Ordinary),
+    plain::<Scope>(Commit12eaf8d, Ordinary),
+    held::<WrappingKeyMeta>(Commit12eaf8d, Administrators),
+    denials(status::KEYS, "key_statuses", Commit12eaf8d, Ordinary),
+    held::<Profile>(Commit12eaf8d, By(guard::profile)),
+    held::<Sub>(Commit12eaf8d, Account),
+    held::<Credential>(Commit12eaf8d, Account),
+    held::<ImportedPassword>(CommitE7f74b7, Account),
+    denials(status::USERS, "user_statuses", Commit12eaf8d, By(guard::user_status)),
+    held::<Authenticator>(Commit12eaf8d, Account),
+    held::<Passkey>(Commit12eaf8d, By(guard::passkey)),
+    held::<RecoveryCodes>(Commit12eaf8d, Account),
+    held::<super::TotpKey>(CommitE7f74b7, Account),
+    held::<super::PasskeyHandle>(CommitE7f74b7, Ordinary),
+    held::<super::FormerSubjects>(CommitE7f74b7, Account),
+    held::<super::SubjectOwner>(CommitE7f74b7, Ordinary),
+    held::<FactorResets>(CommitE7f74b7, Account),
+    held::<Enrolments>(CommitE7f74b7, Account),
+    held::<ClusterPolicies>(CommitE7f74b7, Settings),
+    held::<FilePolicyStart>(CommitE7f74b7, NoToken),
+    held::<Membership>(Commit12eaf8d, By(guard::membership)),
+    held::<Group>(Commit12eaf8d, By(guard::group)),
+    held::<Origin>(Commit12eaf8d, NoToken),
+    held::<super::ImportMarker>(CommitE7f74b7, Ordinary),
+    held::<ApiToken>(CommitE7f74b7, By(guard::api_token)),
+    denials(status::API_TOKENS, "api_token_statuses", CommitE7f74b7, Ordinary),
+    held::<AppPassword>(CommitE7f74b7, By(guard::app_password)),
+    denials(status::APP_PASSWORDS, "app_password_statuses", CommitE7f74b7, By(guard::app_password_status)),
+    held::<Alias>(CommitE7f74b7, By(guard::alias)),
+    held::<AliasOwner>(CommitE7f74b7, Ordinary),
+    held::<EmailChange>(CommitE7f74b7, Account),
+    held::<UserInvitation>(CommitE7f74b7, Ordinary),
+    held::<InvitationUse>(CommitE7f74b7, Ordinary),
+    denials(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
+    held::<Consent>(Commit12eaf8d, Ordinary),
+    held::<McpServerMark>(CommitE7f74b7, Ordinary),
+    plain::<ExchangeRule>(Commit12eaf8d, Ordinary),
+    held::<SubjectSalt>(Commit12eaf8d, Ordinary),
+    held::<SamlCertificate>(CommitE7f74b7, Ordinary),
+    held::<AppCertificates>(CommitE7f74b7, Ordinary),
+    denials(status::SAML_CERTIFICATES, "saml_certificate_statuses", CommitE7f74b7, Ordinary),
+    held::<StoredSection>(CommitE7f74b7, By(guard::section)),
+    held::<SiteLogo>(CommitE7f74b7, Settings),
+    held::<super::Ownership>(CommitE7f74b7, By(guard::ownership)),
+    held::<super::AppliedMark>(CommitE7f74b7, Ordinary),
+    held::<super::AppOrigin>(CommitE7f74b7, Ordinary),
+    held::<UpstreamIdentity>(Commit12eaf8d, By(guard::upstream_identity)),
+    // A trusted issuer asserts identities, as an upstream provider does.
+    plain::<TrustedIssuer>(Commit12eaf8d, Administrators),
+    held::<SharedSecrets>(Commit12eaf8d, Ordinary),
+    held::<AppRule>(Commit12eaf8d, Ordinary),
+    held::<AppDenial>(Commit12eaf8d, Ordinary),
 ];
 
 /// A collection by its number on the wire and on disk. A number is never given to a second collection.
@@ -171,6 +176,8 @@ pub struct Kind {
     pub plain: Option<PlainKind>,
     /// The first release that knows the collection.
     pub since: Release,
+    /// Who may change its members.
+    pub guard: Guard,
 }
 
 /// The releases that can be members of one cluster, oldest first.
@@ -234,15 +241,15 @@ impl fmt::Debug for Kind {
     }
 }
 
-const fn held<T: Member>(since: Release) -> Kind {
-    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None, since }
+const fn held<T: Member>(since: Release, guard: Guard) -> Kind {
+    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: None, since, guard }
 }
 
-const fn denials(collection: Collection, name: &'static str, since: Release) -> Kind {
-    Kind { collection, name, is_secret: false, plain: None, since }
+const fn denials(collection: Collection, name: &'static str, since: Release, guard: Guard) -> Kind {
+    Kind { collection, name, is_secret: false, plain: None, since, guard }
 }
 
-const fn plain<T: Plain>(since: Release) -> Kind {
+const fn plain<T: Plain>(since: Release, guard: Guard) -> Kind {
     let plain = PlainKind {
         noun: T::NOUN,
         check_id: T::check_id,
@@ -256,7 +263,7 @@ const fn plain<T: Plain>(since: Release) -> Kind {
         sample: |number| to_json(&T::sample(number)),
         schema: schema_of::<T>,
     };
-    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: Some(plain), since }
+    Kind { collection: T::COLLECTION, name: T::NAME, is_secret: T::IS_SECRET, plain: Some(plain), since, guard }
 }
 
 /// The complete JSON Schema of a type. The descriptions of fields come from their comments.

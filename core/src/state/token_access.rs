@@ -38,7 +38,7 @@ pub enum TokenGrant {
     Administrators,
 }
 
-/// What a request requires of an API token.
+/// What a request requires of its caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission {
     /// Reading users.
@@ -110,7 +110,7 @@ impl TokenRole {
         TokenRole::ALL.into_iter().find(|role| role.name() == name)
     }
 
-    fn allows(self, permission: Permission) -> bool {
+    pub(crate) fn allows(self, permission: Permission) -> bool {
         match permission {
             Permission::ViewUsers => true,
             Permission::CreateLinks | Permission::RevokeAppPasswords => self != TokenRole::ReadOnly,
@@ -163,10 +163,7 @@ impl TokenAccess {
     /// # Errors
     /// As [`TokenAccess::check`].
     pub fn check_link_for(&self, state: &View, user: &str) -> Result<(), TokenDenial> {
-        self.check(match state.has_role(user) {
-            true => Permission::Granted(TokenGrant::Administrators),
-            false => Permission::CreateLinks,
-        })
+        self.check(state.link_permission(user))
     }
 }
 
@@ -201,6 +198,14 @@ impl View {
     /// Whether a user is an administrator or a help desk member.
     pub fn has_role(&self, user: &str) -> bool {
         self.is_admin(user) || self.is_helper(user)
+    }
+
+    /// The permission for creating a link with which its bearer can sign in as this user.
+    pub(crate) fn link_permission(&self, user: &str) -> Permission {
+        match self.has_role(user) {
+            true => Permission::Granted(TokenGrant::Administrators),
+            false => Permission::CreateLinks,
+        }
     }
 
     /// Whether the members of a group are administrators or help desk members.

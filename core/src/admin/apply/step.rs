@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use super::draft::{Draft, Drafted, patch, without};
 use super::objects::{self, describe, identity};
 use super::{Action, DENIED_AT, FieldChange, Fields, Object, Run, Step, apps, settings, users};
-use crate::admin::token_guard::permission_for;
+use crate::admin::authorize::permissions_for;
 use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, EditGroup, PutPlain, RemovePlain};
 use crate::ask::{Actor, Change, Context, Refusal};
 use crate::config::MAX_ID_BYTES;
@@ -61,7 +61,7 @@ pub(super) fn compute(
         changes.extend(users::deny_in_advance(&mut draft)?);
     }
     draft.check_lockout()?;
-    draft.check_token(action)?;
+    draft.check_token()?;
     let shown: Vec<Json> = changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
     let hash = blake3::hash(json!([kind.name(), key, identity, shown]).to_string().as_bytes());
     let digest = format!("{}:{}", action.name(), &hash.to_hex()[..32]);
@@ -211,7 +211,10 @@ impl Draft<'_> {
             self.write(Change::remove::<Ownership>(&id))?;
         }
         if let Some(id) = listed {
-            self.write(Change::put(id, &Ownership { identity: LISTED_NAME.to_owned(), ..Ownership::default() })?)?;
+            // With the same grants, this record is guarded like the first one.
+            let granted = &self.record.granted | &self.record.withdrawn;
+            let record = Ownership { identity: LISTED_NAME.to_owned(), granted, ..Ownership::default() };
+            self.write(Change::put(id, &record)?)?;
         }
         self.write(match identity {
             Some(identity) => Change::put(self.record_id(), &Ownership { identity, ..self.record.clone() })?,
@@ -262,16 +265,13 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Makes the checks of the API token guard, so that a plan reports a missing grant before anything is written.
-    fn check_token(&self, action: Action) -> Result<(), Refusal> {
+    /// Lets a plan report a missing grant before anything is written.
+    fn check_token(&self) -> Result<(), Refusal> {
         let Actor::ApiToken(token) = &self.run.actor else { return Ok(()) };
-        if !self.run.can_write() || matches!(action, Action::None | Action::Record) {
+        if !self.run.can_write() {
             return Ok(());
         }
-        let mut needed: Vec<_> = self.changes.iter().map(|change| permission_for(self.on.state, change)).collect();
-        if self.object.kind == ObjectKind::Settings {
-            needed.extend(self.on.state.section_permissions(self.key));
-        }
+        let needed = permissions_for(self.on.state, &self.changes);
         needed.into_iter().try_for_each(|permission| token.check(permission)).map_err(Refusal::Forbidden)
     }
 }

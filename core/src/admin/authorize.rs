@@ -1,0 +1,179 @@
+//! Authorizes administrative requests. The check looks at a request's changes instead of its parameters, so it covers
+//! every route that makes them, and it runs on the state to which they are written.
+
+use std::sync::Arc;
+
+use super::api_tokens::{ApiTokenFault, active_access};
+use super::node_invitations::record_inviter;
+use super::recovery::{bootstrap_view, refuse_stale_no_op};
+use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, UserDenial, Work};
+use crate::login::Session;
+use crate::mutants::{self, Mutant};
+use crate::state::{CellId, Guard, Kind, Permission, Rejection, TokenDenial, TokenGrant, TokenRole, View, WriteKind};
+use crate::time::Wall;
+
+/// The caller of an administrative request.
+#[derive(Clone, Debug)]
+pub enum Principal {
+    /// The operator, an API token, or a user of whom only the role and the status can be checked.
+    Actor(Actor),
+    /// A user, with the session that authenticated the request.
+    Session(Arc<Session>),
+}
+
+/// An administrative request by an [`Actor`] or a [`Principal`], who must be [authorized](authorize) to make all of its
+/// changes. A node invitation that the request creates depends on that caller.
+#[derive(Debug)]
+pub struct OnBehalfOf<Q, P = Actor>(pub P, pub Q);
+
+impl From<Actor> for Principal {
+    fn from(actor: Actor) -> Principal {
+        Principal::Actor(actor)
+    }
+}
+
+impl Principal {
+    /// The caller, as the audit log records them.
+    pub fn actor(&self) -> Actor {
+        match self {
+            Principal::Actor(actor) => actor.clone(),
+            Principal::Session(session) => Actor::User(session.user.clone()),
+        }
+    }
+
+    /// Checks that the caller's credential is valid in this state, and has all of these permissions.
+    ///
+    /// # Errors
+    /// What the caller lacks, or [`Refusal::Unavailable`] if this node cannot validate credentials.
+    pub fn require(&self, state: &View, now: Wall, needed: &[Permission]) -> Result<(), Refusal> {
+        match self {
+            Principal::Actor(Actor::Operator) => Ok(()),
+            Principal::Actor(Actor::ApiToken(token)) => check_token(state, &token.id, now, needed),
+            Principal::Actor(Actor::User(user)) => check_user(state, user, needed),
+            Principal::Actor(Actor::Anonymous(_) | Actor::Client(_)) => Err(UserDenial::Role.into()),
+            Principal::Session(session) => check_session(state, session, now, needed),
+        }
+    }
+}
+
+fn check_token(state: &View, id: &str, now: Wall, needed: &[Permission]) -> Result<(), Refusal> {
+    let access = active_access(state, id, now).map_err(|fault| match fault {
+        ApiTokenFault::NotReady => Refusal::Unavailable,
+        _ => Refusal::Forbidden(TokenDenial::Inactive),
+    })?;
+    needed.iter().try_for_each(|permission| access.check(*permission)).map_err(Refusal::Forbidden)
+}
+
+fn check_user(state: &View, user: &str, needed: &[Permission]) -> Result<(), Refusal> {
+    if state.user(user).is_none_or(|user| user.is_disabled) {
+        return Err(UserDenial::SessionEnded.into());
+    }
+    let is_for_help_desk = |permission: &Permission| {
+        TokenRole::HelpDesk.allows(*permission)
+            || *permission == Permission::Change && mutants::on(Mutant::HelpDeskResetsFactors)
+    };
+    match state.is_admin(user) || state.is_helper(user) && needed.iter().all(is_for_help_desk) {
+        true => Ok(()),
+        false => Err(UserDenial::Role.into()),
+    }
+}
+
+fn check_session(state: &View, session: &Session, now: Wall, needed: &[Permission]) -> Result<(), Refusal> {
+    let meets_policy = session.meets_policy(state) || mutants::on(Mutant::PolicyUncheckedOnSession);
+    match state.check(session, now) {
+        Ok(()) if meets_policy && !session.is_only_for_link() => check_user(state, &session.user, needed)?,
+        Err(Rejection::Unavailable) => return Err(Refusal::Unavailable),
+        _ => return Err(UserDenial::SessionEnded.into()),
+    }
+    // A browser is sent to the sign-in page before it submits a form, so its routes check its freshness.
+    let is_stale = !session.in_browser && !session.may_empower(state, now);
+    let is_privileged = needed.iter().any(|it| matches!(it, Permission::Granted(_) | Permission::Never));
+    match is_stale && is_privileged && state.policies().require_recent_sign_in == Some(true) {
+        true => Err(UserDenial::NotRecent.into()),
+        false => Ok(()),
+    }
+}
+
+/// Checks that the caller may make these changes to the state of `before`. The caller's rights are determined again,
+/// because they may have ended while the request was in progress.
+///
+/// # Errors
+/// As [`Principal::require`].
+pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]) -> Result<(), Refusal> {
+    if mutants::on(Mutant::SessionNotRechecked) && matches!(principal.actor(), Actor::User(_)) {
+        return Ok(());
+    }
+    let needed = permissions_for(before.state, changes);
+    match changes.iter().all(|change| matches!(change, Change::Pin(_))) {
+        // The administrators of a joining node's users file may introduce peers before that file is imported.
+        true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed),
+        false => principal.require(before.state, before.now.wall, &needed),
+    }
+}
+
+/// All permissions that these changes require.
+pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permission> {
+    let guard = |cell: &CellId| Kind::of(cell.collection).map_or(Guard::NoToken, |kind| kind.guard);
+    let of_change = |change: &Change| match change {
+        Change::Put(cell, value) => guard(cell).permissions(state, &cell.id, Some(value)),
+        Change::Remove(cell) => guard(cell).permissions(state, &cell.id, None),
+        // A caller who knows a wrapping key can forge an administrator's session.
+        Change::AddWrappingKey(_) => &[Permission::Granted(TokenGrant::Administrators)],
+        Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Invite(_) => {
+            &[Permission::Granted(TokenGrant::Nodes)]
+        }
+        Change::AcceptDatabase | Change::Resume(_) => &[Permission::Never],
+        Change::Void { .. }
+        | Change::Enter { .. }
+        | Change::CutOff(_)
+        | Change::CutOffForFirstFactor(_)
+        | Change::ReplaceWrappingKeys
+        | Change::RotateSigningKey => &[Permission::Change],
+    };
+    changes.iter().flat_map(of_change).copied().collect()
+}
+
+impl<T, Q, P> Question for OnBehalfOf<Q, P>
+where
+    T: Send + 'static,
+    Q: Question<Answer = Result<T, Refusal>>,
+    P: Clone + Into<Principal> + Send + Sync + 'static,
+{
+    type Answer = Result<T, Refusal>;
+
+    const NAME: &'static str = Q::NAME;
+
+    fn write_kind(&self) -> WriteKind {
+        self.1.write_kind()
+    }
+
+    fn subject(&self) -> String {
+        self.1.subject()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        self.1.details(before)
+    }
+
+    fn is_worth_a_line(answer: &Self::Answer) -> bool {
+        Q::is_worth_a_line(answer)
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        let principal: Principal = self.0.clone().into();
+        let require = |permission| principal.require(on.state, on.now.wall, &[permission]);
+        let mut outcome = refuse_stale_no_op(on.state, self.1.write_kind(), self.1.decide(on));
+        let verdict = match &mut outcome {
+            Outcome::Done { answer, changes } => authorize(&principal, on, changes)
+                .and_then(|()| self.1.answer_permission(on.state).filter(|_| answer.is_ok()).map_or(Ok(()), require))
+                .and_then(|()| record_inviter(on, &principal.actor(), changes)),
+            Outcome::Work(Work::Settle(changes)) => authorize(&principal, on, changes),
+            // Setting the current password changes nothing, so the response would confirm a guessed password.
+            Outcome::Work(Work::VerifyPassword { .. }) if on.state.has_role(&self.subject()) => {
+                require(Permission::Granted(TokenGrant::Administrators))
+            }
+            Outcome::Work(_) | Outcome::Missing(..) => authorize(&principal, on, &[]),
+        };
+        verdict.map_or_else(|refusal| Outcome::answer(Err(refusal)), |()| outcome)
+    }
+}

@@ -1,0 +1,150 @@
+//! Who may change the members of a collection. Every line of [`TABLE`](super::TABLE) names one [`Guard`].
+
+use super::{
+    ApiToken, AppPassword, Member, Membership, Namespace, ObjectKind, Ownership, Passkey, Permission, Profile,
+    TokenGrant, UpstreamIdentity, Value, View, status,
+};
+use crate::crdt::Cell;
+use crate::mutants::{self, Mutant};
+
+const CHANGE: &[Permission] = &[Permission::Change];
+const ADMINISTRATORS: &[Permission] = &[Permission::Granted(TokenGrant::Administrators)];
+const NO_TOKEN: &[Permission] = &[Permission::Never];
+
+/// The permissions that an administrative request needs to change a member of a collection. Administrators and the
+/// operator have all permissions.
+#[derive(Clone, Copy, Debug)]
+pub enum Guard {
+    /// No grant.
+    Ordinary,
+    /// The `administrators` grant if the ID is the login name of a user with a role.
+    Account,
+    /// The `settings` grant.
+    Settings,
+    /// The `administrators` grant.
+    Administrators,
+    /// No API token may make the change.
+    NoToken,
+    /// The result of a function with the arguments of [`Guard::permissions`].
+    By(fn(&View, &str, Option<&Value>) -> &'static [Permission]),
+}
+
+impl Guard {
+    /// The permissions for writing `value` under this ID, or for removing the member if `value` is `None`.
+    pub fn permissions(self, before: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+        match self {
+            Guard::Ordinary => CHANGE,
+            Guard::Account => administrators_if(before.has_role(id)),
+            Guard::Settings => &[Permission::Granted(TokenGrant::Settings)],
+            Guard::Administrators => ADMINISTRATORS,
+            Guard::NoToken => NO_TOKEN,
+            Guard::By(rule) => rule(before, id, value),
+        }
+    }
+}
+
+fn administrators_if(affects_role: bool) -> &'static [Permission] {
+    if affects_role { ADMINISTRATORS } else { CHANGE }
+}
+
+/// All concurrent values of a cell, and the one that replaces them.
+fn versions<'a, T: Member>(state: &'a View, id: &str, value: Option<&'a Value>) -> impl Iterator<Item = &'a T> {
+    let stored = state.cell(T::COLLECTION, id).into_iter().flat_map(Cell::siblings).map(|sibling| sibling.value);
+    stored.chain(value).filter_map(Value::read::<T>)
+}
+
+/// Whether a membership confers a role, or requires two-factor authentication of a user with a role.
+fn affects_role(state: &View, user: &str, group: &str) -> bool {
+    let is_in_policy = || state.policies().two_factor_groups.iter().any(|listed| state.group_key(listed) == group);
+    state.confers_role(group) || state.has_role(user) && is_in_policy()
+}
+
+pub(super) fn membership(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    administrators_if(Membership::parse(id).is_none_or(|(user, group)| affects_role(state, user, group)))
+}
+
+pub(super) fn group(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    administrators_if(state.confers_role(id))
+}
+
+/// Locking out a compromised account needs no grant.
+pub(super) fn user_status(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    administrators_if(state.has_role(id) && value != Some(&status::denied()))
+}
+
+/// The names of the fields that [`profile`] guards.
+const GUARDED_FIELDS: [&str; 3] = ["email", "email_verified", "protected"];
+
+pub(super) fn profile(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    let guarded = |profile: &Profile| (profile.email.clone(), profile.email_verified, profile.protected);
+    let before = state.user(id).map(|user| guarded(user.profile));
+    administrators_if(state.has_role(id) && before != value.and_then(Value::read::<Profile>).map(guarded))
+}
+
+pub(super) fn passkey(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    administrators_if(versions::<Passkey>(state, id, value).any(|passkey| state.has_role(&passkey.owner)))
+}
+
+pub(super) fn upstream_identity(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    administrators_if(versions::<UpstreamIdentity>(state, id, value).any(|account| state.has_role(&account.user)))
+}
+
+pub(super) fn alias(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    // A configuration may still list a deleted user's name with a role, which the name's next owner would receive.
+    let is_listed_with_role = |name| {
+        let records = state.ownership_ids(ObjectKind::User, name);
+        value.is_some() && records.into_iter().any(|id| ownership(state, id, None) != CHANGE)
+    };
+    let of_user =
+        Namespace::Users.parse(id).is_some_and(|(user, name)| state.has_role(user) || is_listed_with_role(name));
+    administrators_if(of_user || Namespace::Groups.parse(id).is_some_and(|(group, _)| state.confers_role(group)))
+}
+
+/// A token cannot create or transfer a token. Disabling a former owner edits one.
+pub(super) fn api_token(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    let keeps_owner = |new: &ApiToken| state.token_versions(id).any(|old| old.owner.user == new.owner.user);
+    if value.and_then(Value::read).is_some_and(keeps_owner) { CHANGE } else { NO_TOKEN }
+}
+
+pub(super) fn app_password(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    if value.is_some() { NO_TOKEN } else { app_password_status(state, id, None) }
+}
+
+pub(super) fn app_password_status(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    if state.has_role(AppPassword::user_of(id)) { CHANGE } else { &[Permission::RevokeAppPasswords] }
+}
+
+pub(super) fn section(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    state.section_permissions(id)
+}
+
+/// A record decides what a later, possibly more privileged, `apply` grants, restores or removes. It therefore needs the
+/// permissions of those changes.
+pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    match Ownership::parse(id) {
+        _ if mutants::on(Mutant::OwnershipUnguarded) => CHANGE,
+        Some((ObjectKind::Scope | ObjectKind::App, ..)) => CHANGE,
+        Some((ObjectKind::Settings, section, _)) => state.section_permissions(section),
+        Some((ObjectKind::Group, group, _)) => {
+            let groups = [group];
+            let mut members = state.memberships_in(&groups).filter_map(Membership::parse);
+            administrators_if(state.confers_role(group) || members.any(|(user, _)| affects_role(state, user, group)))
+        }
+        Some((ObjectKind::User, user, _)) => {
+            let guarded = |record| guarded_part(state, user, record);
+            let (mut before, after) =
+                (versions(state, id, None).map(guarded), value.and_then(Value::read).and_then(guarded));
+            administrators_if(before.next().flatten() != after || before.any(|concurrent| concurrent != after))
+        }
+        None => NO_TOKEN,
+    }
+}
+
+/// A user's ownership record without the parts that need no grant. `None` if no part needs one.
+fn guarded_part(state: &View, user: &str, record: &Ownership) -> Option<Ownership> {
+    let mut part = Ownership { listed_as: None, ..record.clone() };
+    part.fields.retain(|field| GUARDED_FIELDS.contains(&field.as_str()));
+    part.granted.retain(|group| affects_role(state, user, group));
+    part.withdrawn.retain(|group| affects_role(state, user, group));
+    (state.has_role(user) || !part.granted.is_empty() || !part.withdrawn.is_empty()).then_some(part)
+}

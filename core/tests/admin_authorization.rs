@@ -1,0 +1,235 @@
+//! Authorization at commit: callers whose rights end during a request, and indirect ways to a role.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+use symbolon_core::admin::apply::{self, ApplySteps, Object, Plan, Run};
+use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Actor, Context, Known, Question, Refusal, UserDenial};
+use symbolon_core::config::Config;
+use symbolon_core::login::{LinkPurpose, MakeEnrolmentLink, MakeLink, RevokeAppPasswords, Session, session};
+use symbolon_core::oauth::TakeBack;
+use symbolon_core::state::{Enrolment, ObjectKind, TokenDenial, TokenGrant, TokenRole};
+use symbolon_core::testkit::{ADMINS, USER};
+
+use crate::common::cluster::Cluster;
+
+type Verdict = Result<(), Refusal>;
+
+const LACKS_GRANT: Verdict = Err(Refusal::Forbidden(TokenDenial::Grant(TokenGrant::Administrators)));
+
+/// One node with the administrator ada, the help desk member hal, and the user eva.
+struct Fixture(Cluster);
+
+impl Fixture {
+    fn new() -> Fixture {
+        let mut f = Fixture(Cluster::of(1));
+        f.0.kill(0);
+        f.0.nodes[0].config = Arc::new(Config { helper_group: "helpdesk".into(), ..(*f.0.nodes[0].config).clone() });
+        f.0.boot(0).expect("an intact disk");
+        f.0.run_ms(2_000);
+        for name in ["helpdesk", "ops"] {
+            f.must(EditGroup { name: name.into(), fields: json!({}) });
+        }
+        for user in [add("ada", &[ADMINS, "ops"]), add("hal", &["helpdesk"]), add("eva", &["ops"])] {
+            f.must(user);
+        }
+        f
+    }
+
+    fn must<T>(&mut self, question: impl Question<Answer = Result<T, Refusal>>) -> T {
+        self.0.ask(0, question).expect("a valid request")
+    }
+
+    fn by<T: Send + 'static>(
+        &mut self,
+        caller: &Principal,
+        question: impl Question<Answer = Result<T, Refusal>>,
+    ) -> Verdict {
+        self.0.ask(0, OnBehalfOf(caller.clone(), question)).map(drop)
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&Context<'_>) -> T) -> T {
+        let node = &self.0.nodes[0];
+        read(&Context { state: &node.view, known: &Known::default(), now: self.0.now(0), crypto: &node.crypto })
+    }
+
+    fn session(&self, user: &str, age_minutes: u64) -> Principal {
+        let (_, new) = self.read(|on| session::seal(on, user, on.state.user(user)?.sub, &["pwd"])).expect("a user");
+        let authenticated = new.authenticated.before(Duration::from_secs(60 * age_minutes));
+        Principal::Session(Arc::new(Session { authenticated, ..new }))
+    }
+
+    fn token(&mut self, name: &str, role: TokenRole, grants: &[TokenGrant]) -> Principal {
+        let (name, grants, owner) = (name.into(), grants.iter().copied().collect(), Some(USER.into()));
+        let (lifetime, creator) = (DEFAULT_TOKEN_LIFETIME, Actor::Operator);
+        let created = self.must(CreateApiToken { name, role, grants, lifetime, owner, creator });
+        Actor::ApiToken(self.0.nodes[0].view.token_access(&created.id).expect("a token").into()).into()
+    }
+
+    fn plan(&self, run: &Run, object: Object) -> Plan {
+        self.read(|on| apply::plan(on, run, &[object])).expect("a plan")
+    }
+
+    /// Applies one object with the operator's plan, so that only the commit can refuse it. The caller's own plan must
+    /// predict the result.
+    fn apply(&mut self, caller: &Principal, name: &str, force: bool, object: impl Fn() -> Object) -> Verdict {
+        let problem = self.plan(&run(caller.actor(), name, force), object()).problems.pop();
+        let run = run(Actor::Operator, name, force);
+        let steps = self.plan(&run, object()).steps.into_iter().filter(|(index, _)| index.is_some());
+        let steps = steps.map(|(_, step)| (object(), step.digest)).collect();
+        let verdict = self.by(caller, ApplySteps { run, steps });
+        assert_eq!(problem.map(|problem| problem.refusal), verdict.clone().err());
+        verdict
+    }
+}
+
+fn run(actor: Actor, name: &str, force: bool) -> Run {
+    Run { configuration: name.into(), actor, adopt: force, delete: false, overwrite: force, same_users: false }
+}
+
+fn object(kind: ObjectKind, name: &'static str, fields: Json) -> impl Fn() -> Object {
+    move || Object::new(kind, name, fields.as_object().cloned())
+}
+
+fn add(name: &str, groups: &[&str]) -> AddUser {
+    let groups = groups.iter().map(|group| (*group).to_owned()).collect();
+    AddUser { name: name.into(), profile: json!({}), groups, password: Some(Password::Hash("hash".into())) }
+}
+
+fn leave(user: &str, group: &str) -> SetMembership {
+    SetMembership { user: user.into(), group: group.into(), belongs: false }
+}
+
+fn policies(values: Json) -> SetPolicies {
+    SetPolicies { values, replaces: false, author: None }
+}
+
+#[test]
+fn session_that_loses_its_rights_during_a_request_writes_nothing() {
+    let check = |event: fn(&mut Fixture), denial: UserDenial, name_is_refused: bool| {
+        let f = &mut Fixture::new();
+        let ada = f.session("ada", 0);
+        assert_eq!(f.by(&ada, add("first", &[ADMINS])), Ok(()));
+        event(f);
+        assert_eq!(f.by(&ada, add("second", &[])), Err(denial.into()));
+        assert_eq!(f.by(&ada, EndAppAccess(TakeBack { user: "eva".into(), client: "x".into() })), Err(denial.into()));
+        assert_eq!(f.by(&ada.actor().into(), add("second", &[])).is_err(), name_is_refused);
+    };
+    check(|f| f.must(leave("ada", ADMINS)), UserDenial::Role, true);
+    check(|f| f.must(SetDisabled { name: "ada".into(), disabled: true }), UserDenial::SessionEnded, true);
+    check(|f| f.must(EndSessions { user: "ada".into() }), UserDenial::SessionEnded, false);
+    check(|f| f.must(policies(json!({ "two_factor": "everyone" }))), UserDenial::SessionEnded, false);
+    let replace = |f: &mut Fixture| {
+        f.must(DeleteUser { name: "ada".into() });
+        f.must(add("ada", &[ADMINS]));
+    };
+    check(replace, UserDenial::SessionEnded, false);
+}
+
+#[test]
+fn help_desk_changes_only_links_and_app_passwords_of_users_without_a_role() {
+    let f = &mut Fixture::new();
+    let (hal, refused) = (f.session("hal", 60), Err(UserDenial::Role.into()));
+    let revoke = |user: &str| RevokeAppPasswords { user: user.into(), id: None };
+    assert_eq!(f.by(&hal, MakeLink { user: "eva".into(), purpose: LinkPurpose::Reset, maker: hal.actor() }), Ok(()));
+    assert_eq!(f.by(&hal, revoke("eva")), Ok(()));
+    assert_eq!(f.by(&hal, revoke("ada")), refused);
+    assert_eq!(f.by(&hal, ResetFactors { name: "eva".into() }), refused);
+    for other in [f.session("eva", 0), Actor::Client("wiki".into()).into()] {
+        assert_eq!(f.by(&other, revoke("eva")), refused);
+    }
+}
+
+#[test]
+fn old_session_of_a_script_makes_privileged_changes_only_without_the_policy() {
+    let f = &mut Fixture::new();
+    let (recent, old) = (f.session("ada", 14), f.session("ada", 16));
+    assert_eq!(f.by(&recent, add("first", &[ADMINS])), Ok(()));
+    assert_eq!(f.by(&old, add("ordinary", &[])), Ok(()));
+    assert_eq!(f.by(&old, SetDisabled { name: "first".into(), disabled: true }), Ok(()));
+    for expected in [Err(UserDenial::NotRecent.into()), Ok(())] {
+        assert_eq!(f.by(&old, add("second", &[ADMINS])), expected);
+        assert_eq!(
+            f.by(&old, MakeLink { user: USER.into(), purpose: LinkPurpose::Reset, maker: old.actor() }),
+            expected
+        );
+        assert_eq!(f.by(&old, MakeEnrolmentLink { user: USER.into(), maker: old.actor() }), expected);
+        f.must(policies(json!({ "require_recent_sign_in": false })));
+    }
+}
+
+#[test]
+fn ownership_record_that_controls_a_role_needs_the_grant() {
+    let f = &mut Fixture::new();
+    let limited = f.token("ci", TokenRole::Admin, &[]);
+    let deploy = f.token("deploy", TokenRole::Admin, &[TokenGrant::Administrators]);
+    let ben = |fields| object(ObjectKind::User, "ben", fields);
+    let administrator = ben(json!({ "groups": [ADMINS] }));
+    assert_eq!(f.apply(&deploy, "main", false, &administrator), Ok(()));
+    assert_eq!(f.apply(&limited, "main", false, &administrator), Ok(()));
+    assert_eq!(f.apply(&limited, "main", false, ben(json!({ "groups": [ADMINS, "ops"], "nickname": "B" }))), Ok(()));
+    assert_eq!(f.apply(&limited, "other", true, &administrator), LACKS_GRANT);
+
+    f.must(leave("ben", ADMINS));
+    assert_eq!(f.apply(&limited, "main", true, ben(json!({}))), LACKS_GRANT);
+    assert_eq!(f.apply(&deploy, "main", false, &administrator), Ok(()));
+    assert!(!f.0.nodes[0].view.is_admin("ben"));
+
+    // The files still list the name, so it must not pass to an account that the token controls.
+    assert_eq!(f.by(&limited, DeleteUser { name: "ben".into() }), Ok(()));
+    assert_eq!(f.apply(&limited, "main", true, ben(json!({}))), LACKS_GRANT);
+    assert_eq!(f.apply(&limited, "main", true, object(ObjectKind::User, "eva", json!({}))), Ok(()));
+    assert_eq!(f.by(&limited, RenameUser { user: "eva".into(), name: "Ben".into() }), LACKS_GRANT);
+}
+
+#[test]
+fn two_factor_requirement_and_name_of_an_administrator_need_the_grant() {
+    let f = &mut Fixture::new();
+    let limited = f.token("ci", TokenRole::Admin, &[]);
+    f.must(policies(json!({ "two_factor_groups": ["ops"] })));
+    for (user, expected) in [("eva", Ok(())), ("ada", LACKS_GRANT)] {
+        assert_eq!(f.by(&limited, leave(user, "ops")), expected);
+        assert_eq!(f.by(&limited, RenameUser { user: user.into(), name: format!("{user}2") }), expected);
+    }
+    assert_eq!(f.by(&limited, RenameGroup { group: ADMINS.into(), name: "root".into() }), LACKS_GRANT);
+    assert_eq!(f.by(&limited, DeleteGroup { name: "ops".into() }), LACKS_GRANT);
+    assert_eq!(f.apply(&limited, "main", true, object(ObjectKind::Group, "ops", json!({}))), LACKS_GRANT);
+    let lift = || policies(json!({ "two_factor_groups": [] }));
+    assert_eq!(f.by(&limited, lift()), Err(Refusal::Forbidden(TokenDenial::Grant(TokenGrant::Settings))));
+    f.must(lift());
+    assert_eq!(f.by(&limited, leave("ada", "ops")), Ok(()));
+}
+
+#[test]
+fn user_who_lost_a_factor_in_an_import_needs_an_enrolment_link() {
+    let f = &mut Fixture::new();
+    f.must(policies(json!({ "two_factor": "everyone" })));
+    let user = |name: &str, needs_link| UserRecord {
+        name: name.into(),
+        profile: json!({}),
+        needs_link,
+        ..UserRecord::default()
+    };
+    let records = Records { users: vec![user("kim", Some("SMS".into())), user("tom", None)], ..Records::default() };
+    f.must(Import { options: Options { source: "csv".into(), ..Options::default() }, records, is_partial: false });
+    let needs_link = |user| f.read(|on| on.state.enrolment(user, on.now.wall)).map(Enrolment::needs_link);
+    assert_eq!(["kim", "tom"].map(needs_link), [Some(true), Some(false)]);
+}
+
+#[test]
+fn plan_of_a_read_only_token_does_not_confirm_a_client_secret() {
+    let f = &mut Fixture::new();
+    let (reader, writer) = (f.token("plan", TokenRole::ReadOnly, &[]), f.token("ci", TokenRole::Admin, &[]));
+    let app = |secret: &str| Object {
+        secrets: [("client_secret".to_owned(), Some(secret.repeat(8).into()))].into(),
+        ..object(ObjectKind::App, "wiki", json!({ "for": "everyone" }))()
+    };
+    assert_eq!(f.apply(&writer, "main", false, || app("right")), Ok(()));
+    for (caller, differs) in [(reader, false), (writer, true)] {
+        let plan = |secret| format!("{:?}", f.plan(&run(caller.actor(), "main", true), app(secret)));
+        assert_eq!(plan("right") != plan("wrong"), differs);
+    }
+}
