@@ -119,8 +119,10 @@ async fn after_a_quarter_of_an_hour_the_cookie_of_a_browser_makes_no_links_by_an
         browser.get("/api/admin/users/eva").await.expect(200);
     }
     let administrator = json!({ "username": "mallory", "groups": ["admins"] });
-    browsers[0].json("/api/admin/users", administrator).await.error(403, "sign_in_again");
-    // Programs that log in through the API work for as long as their session lasts.
+    browsers[0].json("/api/admin/users", administrator.clone()).await.error(403, "sign_in_again");
+    // A script's session loses only the privileged changes.
+    world.json("POST", "/api/admin/users", Some(administrator)).await.error(403, "sign_in_again");
+    world.json("POST", "/api/admin/users/alice/reset", None).await.error(403, "sign_in_again");
     world.json("POST", route, None).await.expect(201);
 }
 

@@ -205,7 +205,10 @@ fn each_sentence_of_a_recipe_has_its_translations() {
 }
 
 /// Messages that only older releases produce. They stay in the catalog, because language files may name them.
-const RETIRED: &[&str] = &["the sign-in could not be completed"];
+const RETIRED: &[&str] = &[
+    "the sign-in could not be completed",
+    "only administrators can revoke the app passwords of administrators and help desk members",
+];
 
 #[test]
 fn no_translation_outlives_its_sentence() {

@@ -296,7 +296,7 @@ fn routes(app: Option<&Arc<App>>) -> Routes {
         .merge(password_login::routes())
         .merge(device::routes())
         .merge(apps::routes())
-        .merge(admin::routes().merge(trail::routes()).wrap(app, |routes, app| {
+        .merge(admin::routes().wrap(app, |routes, app| {
             routes
                 .layer(from_fn(input::inspect))
                 .layer(from_fn_with_state(app.clone(), bearer::admit))

@@ -13,11 +13,11 @@ use symbolon_core::ask::Actor;
 use symbolon_core::login::HasEnded;
 use symbolon_core::state::{AppRule, DenialReason, Group, SecondFactor, View};
 
+use super::routing::{Need, Routes, get, put};
 use super::users::meant;
 use super::{Admin, done};
 use crate::http::middleware::read::{Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, get, put};
 use crate::http::{ApiError, App};
 use crate::recipes::roles::missing_groups;
 
@@ -26,8 +26,8 @@ const PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/clients/{id}/access/{user}", get(why))
-        .route("/api/admin/clients/{id}/denied/{user}", put(deny).delete(pardon))
+        .route("/api/admin/clients/{id}/access/{user}", get(why, Need::VIEW))
+        .route("/api/admin/clients/{id}/denied/{user}", put(deny, Need::CHANGE).delete(pardon, Need::CHANGE))
 }
 
 /// The combined effect of an app's concurrent access rules.

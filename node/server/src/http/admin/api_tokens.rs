@@ -3,10 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::{FromRequestParts, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use hyper::http::request::Parts;
 use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
 use symbolon_core::admin::{CreateApiToken, DEFAULT_TOKEN_LIFETIME, RevokeApiToken, TransferApiToken};
 use symbolon_core::ask::{Actor, Refusal};
@@ -15,42 +14,19 @@ use symbolon_core::state::{ApiToken, TokenGrant, TokenRole, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
+use super::routing::{Need, Routes, get, put};
 use super::users::meant;
 use super::{Admin, change, done, not_found, with_receipt};
-use crate::http::login::session::Signed;
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, get, put};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/tokens", get(list).post(create))
-        .route("/api/admin/tokens/{id}", get(show).delete(revoke))
-        .route("/api/admin/tokens/{id}/owner", put(transfer))
-}
-
-/// The operator, or an administrator with a recent sign-in. Unlike elsewhere in the API, that applies to scripts'
-/// sessions too, because a token outlives the session.
-struct FreshAdmin(Admin);
-
-impl FromRequestParts<Arc<App>> for FreshAdmin {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<FreshAdmin, ApiError> {
-        let admin = Admin::from_request_parts(parts, app).await?;
-        if admin.0 != Actor::Operator {
-            let Signed(session) = Signed::from_request_parts(parts, app).await?;
-            if !session.may_empower(&app.handle.view(), app.now()) {
-                let how = "API tokens can be created or transferred only within 15 minutes of a full sign-in: sign in \
-                           again";
-                app.note_refusal(&admin.0, "administer", parts.uri.path().to_owned(), how);
-                return Err(ApiError::new(403, "sign_in_again", how));
-            }
-        }
-        Ok(FreshAdmin(admin))
-    }
+        .route("/api/admin/tokens", get(list, Need::VIEW).post(create, Need::ISSUE_TOKENS))
+        .route("/api/admin/tokens/{id}", get(show, Need::VIEW).delete(revoke, Need::CHANGE))
+        .route("/api/admin/tokens/{id}/owner", put(transfer, Need::ISSUE_TOKENS))
 }
 
 fn render(view: &View, id: &str, now: Wall) -> Option<ApiTokenInfo> {
@@ -99,7 +75,7 @@ async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result
 
 async fn create(
     State(app): State<Arc<App>>,
-    FreshAdmin(admin): FreshAdmin,
+    admin: Admin,
     Params(wait): Params<Wait>,
     Json(body): Json<NewApiToken>,
 ) -> Result<Response, ApiError> {
@@ -123,7 +99,7 @@ async fn revoke(
 
 async fn transfer(
     State(app): State<Arc<App>>,
-    FreshAdmin(admin): FreshAdmin,
+    admin: Admin,
     Named(id): Named,
     Params(wait): Params<Wait>,
     Json(NewOwner { owner }): Json<NewOwner>,

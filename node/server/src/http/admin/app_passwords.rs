@@ -5,24 +5,27 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use symbolon_api::app_passwords::{AppPasswordInfo, AppPasswordList};
-use symbolon_core::ask::{Actor, Question, Receipt};
+use symbolon_core::ask::Receipt;
 use symbolon_core::login::RevokeAppPasswords;
 use symbolon_core::time::Wall;
 
+use super::routing::{Need, Routes, delete, get};
 use super::users::meant;
-use super::{Admin, Helper, change, not_found, receipt_alone};
+use super::{Admin, change, not_found, receipt_alone};
 use crate::http::middleware::read::{Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, delete, get};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/users/{user}/app-passwords", get(list).delete(revoke_all))
-        .route("/api/admin/users/{user}/app-passwords/{id}", delete(revoke_one))
+        .route(
+            "/api/admin/users/{user}/app-passwords",
+            get(list, Need::VIEW_USERS).delete(revoke_all, Need::REVOKE_APP_PASSWORDS),
+        )
+        .route("/api/admin/users/{user}/app-passwords/{id}", delete(revoke_one, Need::REVOKE_APP_PASSWORDS))
 }
 
-async fn list(State(app): State<Arc<App>>, _: Helper, Named(user): Named) -> Result<Response, ApiError> {
+async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {
     let (user, view, now) = (meant(&app, user), app.handle.view(), app.now());
     view.user(&user).ok_or_else(|| not_found("user", &user))?;
     let listed = view.app_passwords(&user).into_iter().map(|(id, password)| AppPasswordInfo {
@@ -38,7 +41,7 @@ async fn list(State(app): State<Arc<App>>, _: Helper, Named(user): Named) -> Res
 
 async fn revoke_all(
     State(app): State<Arc<App>>,
-    Helper(admin): Helper,
+    admin: Admin,
     Named(user): Named,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
@@ -48,7 +51,7 @@ async fn revoke_all(
 
 async fn revoke_one(
     State(app): State<Arc<App>>,
-    Helper(admin): Helper,
+    admin: Admin,
     Named((user, id)): Named<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
@@ -63,10 +66,5 @@ pub(in crate::http) async fn revoke(
     question: RevokeAppPasswords,
     wait: &Wait,
 ) -> Result<Receipt, ApiError> {
-    if matches!(&admin.0, Actor::User(by) if !app.handle.view().may_let_in(by, &question.user)) {
-        let why = "only administrators can revoke the app passwords of administrators and help desk members";
-        app.note_refusal(&admin.0, RevokeAppPasswords::NAME, question.user, why);
-        return Err(ApiError::new(403, "not_an_admin", why));
-    }
     change(app, admin, question, wait).await.map(|((), receipt)| receipt)
 }

@@ -1,20 +1,18 @@
-//! Authenticates and authorizes requests to the admin API that carry an API token (RFC 6750).
+//! Authenticates requests to the admin API that carry an API token (RFC 6750).
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath, RawPathParams, Request, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
-use hyper::http::request::Parts;
 use symbolon_core::admin::{API_TOKEN_PREFIX, ApiTokenFault, AuthenticateApiToken, api_token_id};
-use symbolon_core::ask::{Actor, Question, Refusal, at_once};
+use symbolon_core::ask::{Actor, Question, at_once};
 use symbolon_core::state::TokenAccess;
 use zeroize::Zeroizing;
 
-use super::token_routes;
 use crate::http::{ApiError, App};
 use crate::net::callers::network;
 
@@ -22,7 +20,7 @@ use crate::net::callers::network;
 pub(in crate::http) const FAILURES: u64 = 50;
 const FAILURE_REFILL_MS: u64 = 10_000;
 
-/// Marks a request whose API token may use the route.
+/// Marks a request whose API token is valid.
 #[derive(Clone)]
 pub(super) struct Bearer(pub(super) Arc<TokenAccess>);
 
@@ -30,9 +28,11 @@ pub(super) struct Bearer(pub(super) Arc<TokenAccess>);
 pub(in crate::http) async fn admit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let Some(token) = token_in(request.headers()) else { return next.run(request).await };
     let (mut parts, body) = request.into_parts();
-    match authorize(&app, token, &mut parts).await {
+    let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>();
+    let address = peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.0.ip());
+    match authenticate(&app, token, address).await {
         Ok(access) => {
-            parts.extensions.insert(Bearer(access));
+            parts.extensions.insert(Bearer(Arc::new(access)));
             next.run(Request::from_parts(parts, body)).await
         }
         Err(error) if error.status == 401 => {
@@ -47,21 +47,6 @@ fn token_in(headers: &HeaderMap) -> Option<Zeroizing<String>> {
     let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let is_api_token = scheme.eq_ignore_ascii_case("bearer") && token.trim().starts_with(API_TOKEN_PREFIX);
     is_api_token.then(|| token.trim().to_owned().into())
-}
-
-async fn authorize(app: &App, token: Zeroizing<String>, parts: &mut Parts) -> Result<Arc<TokenAccess>, ApiError> {
-    let peer = parts.extensions.get::<ConnectInfo<SocketAddr>>();
-    let access =
-        Arc::new(authenticate(app, token, peer.map_or(Ipv6Addr::UNSPECIFIED.into(), |peer| peer.0.ip())).await?);
-    let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
-    let target = parameters.as_ref().and_then(|all| all.iter().next()).map_or("", |(_, value)| value);
-    let route = parts.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    let needed = token_routes::permissions(&app.handle.view(), &parts.method, route, target);
-    if let Err(denial) = needed.iter().try_for_each(|permission| access.check(*permission)) {
-        app.note_refusal(&Actor::ApiToken(access), "administer", parts.uri.path().to_owned(), &denial.to_string());
-        return Err(Refusal::Forbidden(denial).into());
-    }
-    Ok(access)
 }
 
 /// A token that this node knows to be valid is never rate limited: its secret cannot be guessed, and other callers may

@@ -16,11 +16,11 @@ use symbolon_core::state::{Client, Scope, SecondFactor, View};
 use super::access::{EffectiveRule, rule_of};
 use super::page::Page;
 use super::read_only::{self, ReadOnly};
+use super::routing::{Need, Routes, get, post};
 use super::{Admin, change, done, not_found, with_receipt, with_warning};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
-use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App, apps};
 
 /// Standard scopes, which no administrator has to define.
@@ -41,10 +41,13 @@ const RULE: [&str; 2] = ["for", "second_factor"];
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/clients", get(list).post(create))
-        .route("/api/admin/clients/{id}", get(show).put(edit).patch(edit).delete(delete))
-        .route("/api/admin/clients/{id}/secret", post(rotate))
-        .route("/api/admin/clients/{id}/connection", get(connection))
+        .route("/api/admin/clients", get(list, Need::VIEW).post(create, Need::CHANGE))
+        .route(
+            "/api/admin/clients/{id}",
+            get(show, Need::VIEW).put(edit, Need::CHANGE).patch(edit, Need::CHANGE).delete(delete, Need::CHANGE),
+        )
+        .route("/api/admin/clients/{id}/secret", post(rotate, Need::CHANGE))
+        .route("/api/admin/clients/{id}/connection", get(connection, Need::VIEW))
 }
 
 fn render(view: &View, id: &str, client: &Client) -> ClientResponse {

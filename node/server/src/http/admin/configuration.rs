@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::extract::{FromRequestParts, Request, State};
+use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use serde_json::Value;
 use symbolon_api::configuration::{
@@ -16,12 +16,11 @@ use symbolon_core::ask::{Actor, Context, Known, Refusal, Unavailable};
 use symbolon_core::fault::Invalid;
 use symbolon_core::state::{ObjectKind, SectionName, View};
 
-use super::settings::FreshAdmin;
+use super::routing::{Need, Routes, SETTINGS_NOT_RECENT, get, post};
 use super::{Admin, change, current_view, with_receipt};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::read::{self, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App};
 use crate::settings::{Candidate, Mode, fields};
 
@@ -30,9 +29,9 @@ const PLACEHOLDER: &str = "placeholder";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/configuration", get(export))
-        .route("/api/admin/configuration/plan", post(plan))
-        .route("/api/admin/configuration/apply", post(apply_steps))
+        .route("/api/admin/configuration", get(export, Need::VIEW))
+        .route("/api/admin/configuration/plan", post(plan, Need::VIEW))
+        .route("/api/admin/configuration/apply", post(apply_steps, Need::CHANGE))
 }
 
 async fn export(
@@ -90,11 +89,10 @@ async fn apply_steps(
     Params(wait): Params<Wait>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (mut parts, body) = request.into_parts();
-    let ApplyBody { name, options, steps } =
-        read::json(Request::from_parts(parts.clone(), body), MAX_BODY_BYTES).await?;
+    let path = request.uri().path().to_owned();
+    let ApplyBody { name, options, steps } = read::json(request, MAX_BODY_BYTES).await?;
     if steps.iter().any(|step| step.object.kind == ObjectKind::Settings.name()) {
-        FreshAdmin::from_request_parts(&mut parts, &app).await?;
+        admin.require_recent(&app, &path, SETTINGS_NOT_RECENT)?;
     }
     let (view, run) = (current_view(&app)?, run(name, options, &admin));
     // The core refuses a longer batch.

@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
+use hyper::Uri;
 use serde_json::Value;
 use symbolon_api::directory::{RecheckBody, RecheckResult};
 use symbolon_core::ask::Unavailable;
 use symbolon_core::login::LoginFault;
+use symbolon_core::state::Permission;
 use tokio::sync::oneshot;
 
 use super::Admin;
+use super::routing::{Need, Routes, post};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 use crate::runtime::task;
 
@@ -21,14 +23,17 @@ use crate::runtime::task;
 const WAIT: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/directory/recheck", post(recheck))
+    Routes::new().route("/api/admin/directory/recheck", post(recheck, Need::CHANGE))
 }
 
 async fn recheck(
     State(app): State<Arc<App>>,
-    Admin(actor): Admin,
+    admin: Admin,
+    uri: Uri,
     Json(body): Json<RecheckBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
+    // The directory decides the changes, so the core does not authorize them. The body may have arrived late.
+    admin.require(&app, uri.path(), &[Permission::Change])?;
     if app.handle.view().directory().is_none() {
         let why = "no directory is configured on this node: set directory.urls and directory.people";
         return Err(ApiError::new(404, "no_directory", why));
@@ -37,7 +42,7 @@ async fn recheck(
     let (sender, result) = oneshot::channel();
     task::spawn(async move {
         let _permit = permit;
-        sender.send(app.recheck(actor, body.accept_missing).await).ok();
+        sender.send(app.recheck(admin.0, body.accept_missing).await).ok();
     });
     match tokio::time::timeout(WAIT, result).await {
         Ok(result) => Ok(to_json(result.ok().flatten().ok_or(LoginFault::NotReady)?)),

@@ -9,16 +9,16 @@ use symbolon_api::users::PasswordLink;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{LoginFault, MakeEnrolmentLink};
 
+use super::routing::{Need, Routes, post};
 use super::users::meant;
 use super::{Admin, MadeLink, change};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Named, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/users/{name}/enrollment-link", post(create))
+    Routes::new().route("/api/admin/users/{name}/enrollment-link", post(create, Need::CHANGE))
 }
 
 async fn create(State(app): State<Arc<App>>, admin: Admin, Named(name): Named) -> Result<Response, ApiError> {

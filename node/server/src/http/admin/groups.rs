@@ -12,10 +12,10 @@ use symbolon_core::state::{Client, Group, Member as _, Namespace, Profile, View}
 use super::names::{aliases, current_name, group_key};
 use super::page::Page;
 use super::read_only::ReadOnly;
+use super::routing::{Need, Routes, get};
 use super::{Admin, change, not_found, receipt_alone, users, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
 /// `symbolon group show --json` adds `members` to the response.
@@ -32,9 +32,12 @@ const READ_ONLY: ReadOnly = ReadOnly {
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/groups", get(list))
-        .route("/api/admin/groups/{name}", get(show).put(edit).patch(edit).delete(delete))
-        .route("/api/admin/groups/{name}/members", get(list_members))
+        .route("/api/admin/groups", get(list, Need::VIEW))
+        .route(
+            "/api/admin/groups/{name}",
+            get(show, Need::VIEW).put(edit, Need::CHANGE).patch(edit, Need::CHANGE).delete(delete, Need::CHANGE),
+        )
+        .route("/api/admin/groups/{name}/members", get(list_members, Need::VIEW))
 }
 
 fn render(view: &View, name: &str, group: &Group) -> GroupResponse {

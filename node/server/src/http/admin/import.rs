@@ -14,17 +14,19 @@ use symbolon_core::state::{Permission, TokenGrant};
 use super::import_batches::{
     MAX_BODY_BYTES, MAX_PLAIN_PASSWORDS, question_of, report_of, report_shared_emails, split_import,
 };
+use super::routing::{Need, Routes, post};
 use super::{Admin, current_view, with_receipt};
 use crate::http::middleware::read::{self, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 
 /// The path below which request bodies may have [`MAX_BODY_BYTES`].
 pub(super) const PATH: &str = "/api/admin/import";
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/import", post(write_route)).route("/api/admin/import/plan", post(plan_route))
+    Routes::new()
+        .route("/api/admin/import", post(write_route, Need::CHANGE))
+        .route("/api/admin/import/plan", post(plan_route, Need::CHANGE))
 }
 
 async fn plan_route(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Result<Response, ApiError> {
@@ -91,11 +93,12 @@ async fn plan_all(
 }
 
 /// Plans a batch on the published view, on a thread that serves no requests.
-async fn plan_batch(app: &App, Admin(actor): &Admin, import: Import) -> Result<(Import, Report), ApiError> {
-    // The write checks a token's changes as well, but by then earlier batches may be written.
-    if let (Actor::ApiToken(token), true) = (actor, import.options.administrators) {
-        let allowed = token.check(Permission::Granted(TokenGrant::Administrators));
-        allowed.map_err(|denial| refuse(app, actor, import.subject(), Refusal::Forbidden(denial)))?;
+async fn plan_batch(app: &App, admin: &Admin, import: Import) -> Result<(Import, Report), ApiError> {
+    // The write is authorized as well, but by then earlier batches may be written.
+    if import.options.administrators {
+        let needed = [Permission::Granted(TokenGrant::Administrators)];
+        let allowed = admin.principal().require(&app.handle.view(), app.now(), &needed);
+        allowed.map_err(|refusal| refuse(app, &admin.0, import.subject(), refusal))?;
     }
     if import.records.users.iter().filter(|user| user.password.is_some()).count() > MAX_PLAIN_PASSWORDS {
         let problem = format!("a batch can have at most {MAX_PLAIN_PASSWORDS} plain passwords");
@@ -126,7 +129,8 @@ async fn write_batch(
         }
     }
     let (actor, source) = (&admin.0, import.subject());
-    let (answer, receipt) = app.ask_replica(actor.clone(), OnBehalfOf(actor.clone(), import), wait.concern()).await?;
+    let (answer, receipt) =
+        app.ask_replica(actor.clone(), OnBehalfOf(admin.principal(), import), wait.concern()).await?;
     Ok((report_of(answer.map_err(|refusal| refuse(app, actor, source, refusal))?), receipt))
 }
 

@@ -12,19 +12,19 @@ use symbolon_core::state::{InvitationUse, UserInvitation, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
+use super::routing::{Need, Routes, get};
 use super::{Admin, change, not_found, receipt_alone, with_receipt};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/invitations", get(list).post(create))
-        .route("/api/admin/invitations/{id}", get(show).delete(revoke))
+        .route("/api/admin/invitations", get(list, Need::VIEW).post(create, Need::CHANGE))
+        .route("/api/admin/invitations/{id}", get(show, Need::VIEW).delete(revoke, Need::CHANGE))
 }
 
 /// An invitation as the API and the console show it.

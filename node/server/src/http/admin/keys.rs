@@ -13,19 +13,19 @@ use symbolon_core::state::{KeyStage, TokenKey, View};
 use zeroize::Zeroizing;
 
 use super::page::{MAX_PAGE, Page};
+use super::routing::{Need, Routes, delete, get, post};
 use super::{Admin, change, done, render_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, delete, get, post};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/keys", get(list))
-        .route("/api/admin/keys/rotate", post(rotate))
-        .route("/api/admin/keys/wrapping", get(wrapping).put(set_wrapping))
-        .route("/api/admin/keys/cluster", get(wrapping).put(set_wrapping))
-        .route("/api/admin/keys/{kid}", delete(withdraw))
+        .route("/api/admin/keys", get(list, Need::VIEW))
+        .route("/api/admin/keys/rotate", post(rotate, Need::CHANGE))
+        .route("/api/admin/keys/wrapping", get(wrapping, Need::VIEW).put(set_wrapping, Need::ADMINISTRATORS))
+        .route("/api/admin/keys/cluster", get(wrapping, Need::VIEW).put(set_wrapping, Need::ADMINISTRATORS))
+        .route("/api/admin/keys/{kid}", delete(withdraw, Need::CHANGE))
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, mut page: Page) -> Response {

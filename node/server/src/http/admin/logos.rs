@@ -8,15 +8,18 @@ use symbolon_core::admin::{RemoveAppLogo, SetAppLogo};
 use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Client, MAX_APP_LOGO_BYTES};
 
+use super::routing::{Need, Routes, get};
 use super::{Admin, done, not_found};
 use crate::http::middleware::read::{self, Named, Params, Unread, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::app_logos;
 use crate::http::{ApiError, App};
 use crate::setup::branding::Logo;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/clients/{id}/logo", get(show).put(set).delete(remove))
+    Routes::new().route(
+        "/api/admin/clients/{id}/logo",
+        get(show, Need::VIEW).put(set, Need::CHANGE).delete(remove, Need::CHANGE),
+    )
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {

@@ -8,9 +8,9 @@ use serde_json::Value;
 use symbolon_api::mail::{TestMailBody, TestMailResult};
 
 use super::Admin;
+use super::routing::{Need, Routes, post};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, post};
 use crate::http::pages::mails::{About, Recipient};
 use crate::http::{ApiError, App};
 use crate::mail::message::is_address;
@@ -19,7 +19,7 @@ use crate::mail::message::is_address;
 const PATIENCE: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/mail/test", post(test))
+    Routes::new().route("/api/admin/mail/test", post(test, Need::CHANGE))
 }
 
 /// Sends a test mail while the caller waits, and returns the mail server's reply.

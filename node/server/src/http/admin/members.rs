@@ -23,22 +23,22 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
 
 use super::node_name::name_or_id;
+use super::routing::{Need, Routes, delete, get, post};
 use super::{Admin, change, done, receipt_alone, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, delete, get, post};
 use crate::http::peer::join;
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/members", get(list))
-        .route("/api/admin/members/found", post(found))
-        .route("/api/admin/members/invite", post(invite))
-        .route("/api/admin/members/invitations", get(list_invitations))
-        .route("/api/admin/members/invitations/{id}", delete(revoke_invitation))
-        .route("/api/admin/members/leave", post(leave))
-        .route("/api/admin/members/statements", post(tell))
+        .route("/api/admin/members", get(list, Need::VIEW))
+        .route("/api/admin/members/found", post(found, Need::NO_TOKEN))
+        .route("/api/admin/members/invite", post(invite, Need::NODES))
+        .route("/api/admin/members/invitations", get(list_invitations, Need::VIEW))
+        .route("/api/admin/members/invitations/{id}", delete(revoke_invitation, Need::NODES))
+        .route("/api/admin/members/leave", post(leave, Need::NODES))
+        .route("/api/admin/members/statements", post(tell, Need::NODES))
 }
 
 /// Gives a node without a cluster key its first one. The holder of this key decides who is a member, so only the operator on the machine may set it.

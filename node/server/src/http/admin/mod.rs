@@ -30,12 +30,12 @@ mod plain;
 pub(super) mod policies;
 mod read_only;
 mod recovery;
+mod routing;
 pub(super) mod saml;
 mod sessions;
 pub(super) mod settings;
 pub(super) mod settings_probe;
 pub(super) mod settings_test;
-mod token_routes;
 pub(super) mod trail;
 pub(super) mod trails;
 mod users;
@@ -48,26 +48,27 @@ pub(super) use users::{MadeLink, link_for};
 
 use std::sync::Arc;
 
-use axum::extract::FromRequestParts;
+use axum::extract::{FromRequestParts, RawPathParams};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::http::request::Parts;
 use serde::Serialize;
 use symbolon_api::receipt::{self, WithReceipt};
-use symbolon_core::admin::OnBehalfOf;
-use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
+use symbolon_core::admin::{OnBehalfOf, Principal};
+use symbolon_core::ask::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::login::{AccountFault, Session};
-use symbolon_core::state::{Activity, View};
+use symbolon_core::state::{Activity, Permission, View};
 
 use super::{ApiError, App};
 use crate::http::admin::bearer::Bearer;
 use crate::http::admin::operator::Operator;
+use crate::http::admin::routing::{Need, Routes};
 use crate::http::login::session::Signed;
+use crate::http::middleware;
 use crate::http::middleware::read::Wait;
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::Routes;
 
-pub(super) fn routes() -> Routes {
+pub(super) fn routes() -> middleware::routing::Routes {
     Routes::new()
         .merge(clients::routes())
         .merge(logos::routes())
@@ -92,83 +93,78 @@ pub(super) fn routes() -> Routes {
         .merge(settings_test::routes())
         .merge(configuration::routes())
         .merge(mail::routes())
+        .merge(trail::routes())
+        .into_inner()
 }
 
-/// The caller of an admin route: an administrator, the operator, or an API token that may use the route.
-pub(super) struct Admin(Actor);
+/// A caller who meets the [`Need`] of an admin route: the operator, an API token, or a user with their session.
+#[derive(Clone)]
+pub(super) struct Admin(Actor, Option<Arc<Session>>);
 
 impl FromRequestParts<Arc<App>> for Admin {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
-        if let Some(actor) = actor_without_session(parts) {
-            return input::check(parts).map(|()| Admin(actor));
+        let admin = match actor_without_session(parts) {
+            Some(actor) => Admin(actor, None),
+            None => Admin::of(&Signed::from_request_parts(parts, app).await?.0),
+        };
+        let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
+        let target = parameters.as_ref().and_then(|all| all.iter().next()).map_or("", |(_, value)| value);
+        let (need, path) = (parts.extensions.get().copied().unwrap_or(Need::NO_TOKEN), parts.uri.path());
+        admin.require(app, path, need.permissions(&app.handle.view(), target))?;
+        // The console requires a recent sign-in for its most powerful changes, and these routes must not bypass that.
+        let is_browser_change = !parts.method.is_safe() && admin.1.as_ref().is_some_and(|session| session.in_browser);
+        let for_browser = "a browser session can make changes only within 15 minutes of a full sign-in, including any \
+                           second factor: sign in again, or use /api/auth/login";
+        if let Some(message) = is_browser_change.then_some(for_browser).or(need.recent) {
+            admin.require_recent(app, path, message)?;
         }
-        let Signed(session) = Signed::from_request_parts(parts, app).await?;
-        let admin = Admin::judged(app, &session, parts.uri.path())?;
-        check_recent(app, &session, parts)?;
         input::check(parts)?;
         Ok(admin)
     }
 }
 
-/// The operator or the API token, if the middleware has authorized the request for either. Neither needs a recent sign-in.
+/// The operator or the API token, if the middleware has authenticated the request as either.
 fn actor_without_session(parts: &Parts) -> Option<Actor> {
     let token = || parts.extensions.get().map(|Bearer(access)| Actor::ApiToken(access.clone()));
     parts.extensions.get::<Operator>().map(|_| Actor::Operator).or_else(token)
-}
-
-/// An administrator or a helper. Helpers see users, and make the links with which users set their first or a new
-/// password.
-pub(super) struct Helper(Admin);
-
-impl FromRequestParts<Arc<App>> for Helper {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Helper, ApiError> {
-        if actor_without_session(parts).is_none() {
-            let Signed(session) = Signed::from_request_parts(parts, app).await?;
-            if app.handle.view().is_helper(&session.user) {
-                check_recent(app, &session, parts)?;
-                input::check(parts)?;
-                return Ok(Helper(Admin::of(&session)));
-            }
-        }
-        Admin::from_request_parts(parts, app).await.map(Helper)
-    }
-}
-
-/// Refuses a change by the cookie of a browser, unless its sign-in is recent. The console demands that for its most powerful
-/// changes, and these routes must be no way around it.
-fn check_recent(app: &App, session: &Session, request: &Parts) -> Result<(), ApiError> {
-    if request.method.is_safe() || !session.in_browser || session.may_empower(&app.handle.view(), app.now()) {
-        return Ok(());
-    }
-    let (user, path) = (Actor::User(session.user.clone()), request.uri.path().to_owned());
-    app.note_refusal(&user, "administer", path, &AccountFault::SignInAgain.to_string());
-    let how = "a browser session can make changes only within 15 minutes of a full sign-in, including any second \
-         factor: sign in again, or use /api/auth/login";
-    Err(ApiError::new(403, "sign_in_again", how))
 }
 
 impl Admin {
     /// The user of this session, if they are an administrator now.
     pub(super) fn judged(app: &App, session: &Session, path: &str) -> Result<Admin, ApiError> {
         let admin = Admin::of(session);
-        if !app.handle.view().is_admin(&session.user) {
-            app.note_refusal(&admin.0, "administer", path.to_owned(), "not an administrator");
-            return Err(ApiError::new(
-                403,
-                "not_an_admin",
-                "this request requires membership in the administrators' group",
-            ));
-        }
-        Ok(admin)
+        admin.require(app, path, &[Permission::Change]).map(|()| admin)
     }
 
-    /// The user of this session. The caller has checked what they may do.
+    /// The user of this session. The core authorizes each of their changes.
     pub(super) fn of(session: &Session) -> Admin {
-        Admin(Actor::User(session.user.clone()))
+        Admin(Actor::User(session.user.clone()), Some(Arc::new(session.clone())))
+    }
+
+    fn principal(&self) -> Principal {
+        self.1.clone().map_or_else(|| self.0.clone().into(), Principal::Session)
+    }
+
+    /// Checks the caller's current permissions, and records a refusal in the audit log.
+    fn require(&self, app: &App, path: &str, needed: &[Permission]) -> Result<(), ApiError> {
+        let Err(refusal) = self.principal().require(&app.handle.view(), app.now(), needed) else { return Ok(()) };
+        let why = match &refusal {
+            Refusal::Denied(UserDenial::Role) => "not an administrator".to_owned(),
+            other => other.to_string(),
+        };
+        app.note_refusal(&self.0, "administer", path.to_owned(), &why);
+        Err(refusal.into())
+    }
+
+    /// Refuses a session without a recent, full sign-in. The operator and API tokens need none.
+    fn require_recent(&self, app: &App, path: &str, message: &'static str) -> Result<(), ApiError> {
+        if self.1.as_ref().is_none_or(|session| session.may_empower(&app.handle.view(), app.now())) {
+            return Ok(());
+        }
+        app.note_refusal(&self.0, "administer", path.to_owned(), &AccountFault::SignInAgain.to_string());
+        Err(ApiError::new(403, "sign_in_again", message))
     }
 }
 
@@ -178,7 +174,7 @@ where
     T: Send + 'static,
 {
     let (actor, subject) = (admin.0.clone(), question.subject());
-    let (answer, receipt) = app.ask(admin.0, OnBehalfOf(actor.clone(), question), wait.concern()).await?;
+    let (answer, receipt) = app.ask(actor.clone(), OnBehalfOf(admin.principal(), question), wait.concern()).await?;
     if let Err(refusal) = &answer
         && Q::is_worth_a_line(&answer)
     {

@@ -9,10 +9,10 @@ use symbolon_api::names::{NameConflict, NewName};
 use symbolon_core::admin::{RenameGroup, RenameUser};
 use symbolon_core::state::{Namespace, View};
 
+use super::routing::{Need, Routes, put};
 use super::users::meant;
 use super::{Admin, done};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
-use crate::http::middleware::routing::{Routes, put};
 use crate::http::{ApiError, App};
 
 /// The most conflicts that the status lists.
@@ -20,8 +20,8 @@ const MAX_CONFLICTS: usize = 100;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/users/{name}/name", put(rename_user))
-        .route("/api/admin/groups/{name}/name", put(rename_group))
+        .route("/api/admin/users/{name}/name", put(rename_user, Need::CHANGE))
+        .route("/api/admin/groups/{name}/name", put(rename_group, Need::CHANGE))
 }
 
 async fn rename_user(

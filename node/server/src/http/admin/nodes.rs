@@ -17,11 +17,11 @@ use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
 
 use super::members::membership_status;
 use super::recovery::Introducer;
+use super::routing::{Need, Routes, get, post};
 use super::{Admin, done};
 use crate::http::admin::issuer_url;
 use crate::http::middleware::read::{Json, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::peer::gossip;
 use crate::http::{ApiError, App, ops};
 use crate::pki::certificate::SignedCertificateRequest;
@@ -31,9 +31,9 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/nodes", get(list))
-        .route("/api/admin/status", get(status))
-        .route("/api/admin/nodes/seed", post(seed))
+        .route("/api/admin/nodes", get(list, Need::VIEW))
+        .route("/api/admin/status", get(status, Need::VIEW))
+        .route("/api/admin/nodes/seed", post(seed, Need::NODES))
 }
 
 /// A peer, with the certificate request that it sends when it joins.

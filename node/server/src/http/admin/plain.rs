@@ -11,10 +11,10 @@ use symbolon_core::state::{Kind, PlainKind, View};
 
 use super::page::Page;
 use super::read_only::ReadOnly;
+use super::routing::{Need, Routes, get};
 use super::{Admin, change, done, not_found, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly { fixed: &[("id", None)], status: &[], copy_marker: None };
@@ -34,9 +34,11 @@ pub(super) fn routes() -> Routes {
         let remove = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, wait: Params<Wait>| async move {
             done(&app, admin, RemovePlain { kind, id }, &wait.0).await
         };
+        let write = Need::of_target(kind.guard);
+        let methods = get(show, Need::VIEW).put(put, write).patch(put, write).delete(remove, write);
         router
-            .route(&format!("/api/admin/{}", kind.name), get(list))
-            .route(&format!("/api/admin/{}/{{id}}", kind.name), get(show).put(put).patch(put).delete(remove))
+            .route(&format!("/api/admin/{}", kind.name), get(list, Need::VIEW))
+            .route(&format!("/api/admin/{}/{{id}}", kind.name), methods)
     })
 }
 

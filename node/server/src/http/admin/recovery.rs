@@ -13,14 +13,16 @@ use symbolon_core::ask::at_once;
 use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::state::Unconfirmed;
 
+use super::routing::{Need, Routes, post};
 use super::{Admin, change, done, input, with_receipt};
 use crate::http::login::session::{SameOrigin, cookie_of};
 use crate::http::middleware::read::{Json, Params, Wait};
-use crate::http::middleware::routing::{Routes, post};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/database/accept", post(accept)).route("/api/admin/database/resume", post(resume))
+    Routes::new()
+        .route("/api/admin/database/accept", post(accept, Need::NO_TOKEN))
+        .route("/api/admin/database/resume", post(resume, Need::NO_TOKEN))
 }
 
 async fn resume(

@@ -15,9 +15,9 @@ use symbolon_core::state::{AppCertificates, SamlCertificate, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
+use super::routing::{Need, Routes, delete, get, post, put};
 use super::{Admin, change, done, not_found, with_receipt};
 use crate::http::middleware::read::{Named, Params, Wait};
-use crate::http::middleware::routing::{Routes, delete, get, post, put};
 use crate::http::{ApiError, App};
 use crate::saml::parse_metadata;
 
@@ -25,11 +25,14 @@ const METADATA: &str = "saml_metadata";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/saml-certificates", get(list).post(create))
-        .route("/api/admin/saml-certificates/{id}", delete(remove))
-        .route("/api/admin/saml-certificates/{id}/compromised", put(mark_compromised))
-        .route("/api/admin/clients/{id}/certificates/{certificate}", put(publish).delete(unpublish))
-        .route("/api/admin/clients/{id}/certificates/{certificate}/activate", post(activate))
+        .route("/api/admin/saml-certificates", get(list, Need::VIEW).post(create, Need::CHANGE))
+        .route("/api/admin/saml-certificates/{id}", delete(remove, Need::CHANGE))
+        .route("/api/admin/saml-certificates/{id}/compromised", put(mark_compromised, Need::CHANGE))
+        .route(
+            "/api/admin/clients/{id}/certificates/{certificate}",
+            put(publish, Need::CHANGE).delete(unpublish, Need::CHANGE),
+        )
+        .route("/api/admin/clients/{id}/certificates/{certificate}/activate", post(activate, Need::CHANGE))
 }
 
 /// Replaces the `saml_metadata` document in a client's profile with its fields. Fields in the profile take precedence.

@@ -6,26 +6,26 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use symbolon_api::sessions::{AuthorizedApp, BrowserSession, RevokedSessions, SessionList};
-use symbolon_core::admin::{EndEverything, EndListedSession, EndSession, EndSessions};
+use symbolon_core::admin::{EndAppAccess, EndEverything, EndListedSession, EndSession, EndSessions};
 use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED};
 
+use super::routing::{Need, Routes, delete, get};
 use super::users::meant;
 use super::{Admin, change, done, not_found, receipt_alone, with_receipt};
 use crate::http::login::browsers;
 use crate::http::login::session::session_id;
 use crate::http::middleware::read::{Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, delete, get};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/sessions", delete(end_everything))
-        .route("/api/admin/sessions/{sid}", delete(end_one))
-        .route("/api/admin/users/{user}/sessions", get(list).delete(end_all))
-        .route("/api/admin/users/{user}/sessions/{sid}", delete(end_listed))
-        .route("/api/admin/users/{user}/apps/{client}", delete(remove_access))
+        .route("/api/admin/sessions", delete(end_everything, Need::CHANGE))
+        .route("/api/admin/sessions/{sid}", delete(end_one, Need::CHANGE))
+        .route("/api/admin/users/{user}/sessions", get(list, Need::VIEW).delete(end_all, Need::CHANGE))
+        .route("/api/admin/users/{user}/sessions/{sid}", delete(end_listed, Need::CHANGE))
+        .route("/api/admin/users/{user}/apps/{client}", delete(remove_access, Need::CHANGE))
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {
@@ -119,6 +119,5 @@ async fn remove_access(
 ) -> Result<Response, ApiError> {
     let (user, wait) = (meant(&app, user), wait.or_soon());
     app.handle.view().user(&user).ok_or_else(|| not_found("user", &user))?;
-    let ((), receipt) = app.ask(admin.0, TakeBack { user, client }, wait.concern()).await?;
-    Ok(receipt_alone(&receipt, &wait, None))
+    done(&app, admin, EndAppAccess(TakeBack { user, client }), &wait).await
 }

@@ -3,24 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::extract::{FromRequest, FromRequestParts, Request, State};
+use axum::extract::{FromRequest, Request, State};
 use axum::response::{IntoResponse, Response};
 use hyper::Method;
-use hyper::http::request::Parts;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
 use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
-use symbolon_core::ask::{Actor, Receipt, Refusal, Unavailable};
+use symbolon_core::ask::{Receipt, Refusal, Unavailable};
 use symbolon_core::fault::Invalid;
-use symbolon_core::login::AccountFault;
 use symbolon_core::state::SectionName;
 
+use super::routing::{Need, Routes, get, post};
 use super::{Admin, change, not_found, policies, receipt_alone, with_receipt};
-use crate::http::login::session::Signed;
 use crate::http::middleware::read::{self, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::{ApiError, App};
 use crate::settings::{Candidate, Mode};
 
@@ -31,31 +28,12 @@ pub(super) const MAX_BODY_BYTES: usize = 256 << 10;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/settings", get(list))
-        .route("/api/admin/settings/adopt", post(adopt))
-        .route("/api/admin/settings/{section}", get(show).put(write).patch(write).delete(delete))
-}
-
-/// An administrator who may change settings. Unlike other changes, these require a recent sign-in of a script's session
-/// too, because they decide who can sign in and where reset links are sent.
-pub(in crate::http) struct FreshAdmin(pub(in crate::http) Admin);
-
-impl FromRequestParts<Arc<App>> for FreshAdmin {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<FreshAdmin, ApiError> {
-        let admin = Admin::from_request_parts(parts, app).await?;
-        if let Actor::User(_) = admin.0 {
-            let Signed(session) = Signed::from_request_parts(parts, app).await?;
-            if !session.may_empower(&app.handle.view(), app.now()) {
-                let path = parts.uri.path().to_owned();
-                app.note_refusal(&admin.0, "administer", path, &AccountFault::SignInAgain.to_string());
-                let how = "settings can be changed only within 15 minutes of a full sign-in: sign in again";
-                return Err(ApiError::new(403, "sign_in_again", how));
-            }
-        }
-        Ok(FreshAdmin(admin))
-    }
+        .route("/api/admin/settings", get(list, Need::VIEW))
+        .route("/api/admin/settings/adopt", post(adopt, Need::ALL_SECTIONS))
+        .route(
+            "/api/admin/settings/{section}",
+            get(show, Need::VIEW).put(write, Need::SECTION).patch(write, Need::SECTION).delete(delete, Need::SECTION),
+        )
 }
 
 /// A JSON body of up to [`MAX_BODY_BYTES`].
@@ -170,7 +148,7 @@ async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Resu
 
 async fn write(
     State(app): State<Arc<App>>,
-    FreshAdmin(admin): FreshAdmin,
+    admin: Admin,
     method: Method,
     Named(name): Named,
     Params(wait): Params<Wait>,
@@ -183,7 +161,7 @@ async fn write(
 
 async fn delete(
     State(app): State<Arc<App>>,
-    FreshAdmin(admin): FreshAdmin,
+    admin: Admin,
     Named(name): Named,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
@@ -194,7 +172,7 @@ async fn delete(
 /// Copies sections of this node's configuration into the cluster.
 async fn adopt(
     State(app): State<Arc<App>>,
-    FreshAdmin(admin): FreshAdmin,
+    admin: Admin,
     Params(wait): Params<Wait>,
     LargeJson(body): LargeJson<AdoptBody>,
 ) -> Result<Response, ApiError> {
@@ -209,7 +187,7 @@ async fn adopt(
     names.retain(|name| body.sections.is_empty() || body.sections.contains(name));
     let local = names.iter().filter_map(|name| SectionName::parse(name)).collect();
     let updates = local_updates(&app, local).await?;
-    let mut receipt = save_all(&app, Admin(admin.0.clone()), updates, body.same_users, &wait).await?;
+    let mut receipt = save_all(&app, admin.clone(), updates, body.same_users, &wait).await?;
     let tightened = policies::file_values(&app);
     if names.iter().any(|name| name == policies::SECTION) && !tightened.is_empty() {
         receipt = policies::save(&app, admin, tightened, false, &wait).await?;

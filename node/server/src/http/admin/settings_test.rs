@@ -13,13 +13,13 @@ use tokio::task::JoinSet;
 use zeroize::Zeroizing;
 
 use super::node_name::name_or_id;
-use super::settings::{self, FreshAdmin, LargeJson};
+use super::routing::{Need, Routes, post};
+use super::settings::{self, LargeJson};
 use super::settings_probe::{self, ProbeRequest};
 use super::{Admin, policies};
 use crate::cluster::members::Silence;
 use crate::http::middleware::read::Named;
 use crate::http::middleware::reply::to_json;
-use crate::http::middleware::routing::{Routes, post};
 use crate::http::peer::query::settings_test::KIND;
 use crate::http::{ApiError, App};
 use crate::mail::message::is_address;
@@ -32,12 +32,12 @@ const MEMBER_TIMEOUT: Duration = Duration::from_millis(8500);
 const MAX_USER_BYTES: usize = 256;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/settings/{section}/test", post(handle))
+    Routes::new().route("/api/admin/settings/{section}/test", post(handle, Need::SECTION))
 }
 
 async fn handle(
     State(app): State<Arc<App>>,
-    FreshAdmin(admin): FreshAdmin,
+    admin: Admin,
     Named(section): Named,
     LargeJson(body): LargeJson<SettingsTestBody>,
 ) -> Result<axum::Json<Value>, ApiError> {

@@ -12,9 +12,9 @@ use symbolon_core::time::Tick;
 use symbolon_core::wire::audit::AuditEntry;
 
 use super::audit;
+use super::routing::{Need, Routes, get};
 use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::{Messages, message_record};
 use crate::runtime::ports::{Past, SUPPRESSED_REFUSALS};
 
@@ -67,8 +67,8 @@ pub(in crate::http) fn in_current_wording(refused: &str) -> String {
     format!("{}{}", &refused[..refused.len() - why.len()], Messages::default().say(why))
 }
 
-pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/api/admin/audit", get(audit::list))
+pub(super) fn routes() -> Routes {
+    Routes::new().route("/api/admin/audit", get(audit::list, Need::VIEW))
 }
 
 /// Limits the audit and log lines that any caller can cause.

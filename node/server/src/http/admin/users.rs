@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::extract::{FromRequestParts, State};
+use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use hyper::http::request::Parts;
 use serde_json::{Map, Value};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
 use symbolon_core::admin::{
@@ -14,7 +13,6 @@ use symbolon_core::admin::{
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::foreign_hash;
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, Weakness};
-use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::name::new_login_name;
 use symbolon_core::state::{Namespace, Permission, Profile, View};
 use symbolon_core::time::Wall;
@@ -23,12 +21,12 @@ use zeroize::Zeroizing;
 use super::names::{aliases, current_name, group_key, group_keys};
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::{Admin, Helper, change, done, not_found, receipt_alone, with_warning};
+use super::routing::{Need, Routes, delete, get, post, put};
+use super::{Admin, change, done, not_found, receipt_alone, with_warning};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
-use crate::http::middleware::routing::{Routes, delete, get, post, put};
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly {
@@ -43,13 +41,19 @@ const READ_ONLY: ReadOnly = ReadOnly {
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/users", get(list).post(add))
-        .route("/api/admin/users/{name}", get(show).put(edit).patch(edit).delete(remove))
-        .route("/api/admin/users/{name}/disabled", put(disable).delete(enable))
-        .route("/api/admin/users/{name}/factors", delete(reset_factors))
-        .route("/api/admin/users/{name}/groups/{group}", put(join).delete(leave))
-        .route("/api/admin/users/{name}/invitation", post(invite))
-        .route("/api/admin/users/{name}/reset", post(reset))
+        .route("/api/admin/users", get(list, Need::VIEW_USERS).post(add, Need::CHANGE))
+        .route(
+            "/api/admin/users/{name}",
+            get(show, Need::VIEW_USERS)
+                .put(edit, Need::CHANGE)
+                .patch(edit, Need::CHANGE)
+                .delete(remove, Need::CHANGE),
+        )
+        .route("/api/admin/users/{name}/disabled", put(disable, Need::CHANGE).delete(enable, Need::CHANGE))
+        .route("/api/admin/users/{name}/factors", delete(reset_factors, Need::CHANGE))
+        .route("/api/admin/users/{name}/groups/{group}", put(join, Need::CHANGE).delete(leave, Need::CHANGE))
+        .route("/api/admin/users/{name}/invitation", post(invite, Need::CREATE_LINKS))
+        .route("/api/admin/users/{name}/reset", post(reset, Need::CREATE_LINKS))
 }
 
 fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {
@@ -105,13 +109,13 @@ pub(super) fn meant(app: &App, typed: String) -> String {
     app.handle.view().find_user(&typed).map_or(typed, |name| name.to_string())
 }
 
-async fn list(State(app): State<Arc<App>>, _: Helper, page: Page) -> Response {
+async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
     let view = app.handle.view();
     let names = view.all::<Profile>(&page.query.after).map(|(name, _)| name);
     page.respond("users", names.filter_map(|name| render(&view, name)))
 }
 
-async fn show(State(app): State<Arc<App>>, _: Helper, Named(name): Named) -> Result<Response, ApiError> {
+async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
     let name = meant(&app, name);
     let user = render(&app.handle.view(), &name).ok_or_else(|| not_found("user", &name))?;
     Ok(to_json(user).into_response())
@@ -204,23 +208,9 @@ async fn enable(
     done(&app, admin, SetDisabled { name: meant(&app, name), disabled: false }, &wait).await
 }
 
-/// A caller who may reset a user's second factors: an administrator, and never the help desk.
-struct ResetsFactors(Admin);
-
-impl FromRequestParts<Arc<App>> for ResetsFactors {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<ResetsFactors, ApiError> {
-        if mutants::on(Mutant::HelpDeskResetsFactors) {
-            return Helper::from_request_parts(parts, app).await.map(|Helper(admin)| ResetsFactors(admin));
-        }
-        Admin::from_request_parts(parts, app).await.map(ResetsFactors)
-    }
-}
-
 async fn reset_factors(
     State(app): State<Arc<App>>,
-    ResetsFactors(admin): ResetsFactors,
+    admin: Admin,
     Named(name): Named,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
@@ -229,7 +219,7 @@ async fn reset_factors(
 
 async fn invite(
     State(app): State<Arc<App>>,
-    Helper(admin): Helper,
+    admin: Admin,
     Named(name): Named,
     Params(by_mail): Params<LinkQuery>,
 ) -> Result<Response, ApiError> {
@@ -238,7 +228,7 @@ async fn invite(
 
 async fn reset(
     State(app): State<Arc<App>>,
-    Helper(admin): Helper,
+    admin: Admin,
     Named(name): Named,
     Params(by_mail): Params<LinkQuery>,
 ) -> Result<Response, ApiError> {

@@ -35,8 +35,10 @@ use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath};
 use axum::response::{IntoResponse, Response};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
+use symbolon_core::admin::EndAppAccess;
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::Session;
+use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{Client, View};
 
 pub(super) use self::apps::Uses;
@@ -192,19 +194,28 @@ impl Console {
         if self.view().confers_role(group) { self.must_be_fresh() } else { Ok(()) }
     }
 
-    /// Makes a change as the administrators' routes do, for administrators alone, and waits a moment for the nodes in reach. The error's message is
-    /// for the page that asked, in the language of its reader.
+    /// Makes a change as the administrators' routes do, and waits a moment for the nodes in reach. The error's
+    /// message is for the page that asked, in the language of its reader.
     pub(super) async fn change<Q, T>(&self, question: Q, wait: &Wait) -> Result<(T, Receipt), super::ApiError>
     where
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        let admin = Admin::judged(&self.app, &self.session, &self.path)?;
-        let changed = admin::change(&self.app, admin, question, &wait.or_a_moment()).await;
+        let changed = admin::change(&self.app, Admin::of(&self.session), question, &wait.or_a_moment()).await;
         changed.map_err(|mut error| {
             error.message = self.app.text.say(&error.message).into_owned();
             error
         })
+    }
+
+    /// Revokes an app's access to a user's account.
+    async fn revoke_access(&self, user: String, client: String) -> Result<Receipt, Response> {
+        let question = EndAppAccess(TakeBack { user, client });
+        match admin::change(&self.app, Admin::of(&self.session), question, &Wait::default().or_soon()).await {
+            Ok(((), receipt)) => Ok(receipt),
+            Err(error) if error.status == 403 => Err(error.into_response()),
+            Err(error) => Err(not_now(&self.app, &error.message)),
+        }
     }
 
     /// Redirects to a page that confirms a change and lists the nodes that still lack it. `done` is a keyword of

@@ -5,7 +5,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderValue, PRAGMA, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
 use symbolon_api::error::ErrorBody;
-use symbolon_core::ask::{Refusal, Unavailable};
+use symbolon_core::ask::{Refusal, Unavailable, UserDenial};
 use symbolon_core::fault::Reject;
 use symbolon_core::login::{AccountFault, LoginFault, SessionFault};
 use symbolon_core::oauth::OAuthError;
@@ -54,6 +54,10 @@ impl From<Refusal> for ApiError {
             Refusal::Exists { .. } => ApiError::new(409, "exists", message),
             Refusal::Protected { .. } => ApiError::new(409, "protected", message),
             Refusal::Forbidden(_) => ApiError::new(403, "insufficient_permission", message),
+            Refusal::Denied(UserDenial::Role) => ApiError::new(403, "not_an_admin", message),
+            Refusal::Denied(UserDenial::SessionEnded | UserDenial::NotRecent) => {
+                ApiError::new(403, "sign_in_again", message)
+            }
             Refusal::Unavailable => ApiError::new(503, "unavailable", message).retry(),
             Refusal::Invalid(_) => ApiError::new(400, "invalid", message),
         }

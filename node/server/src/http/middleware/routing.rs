@@ -109,6 +109,16 @@ impl Methods {
         self.with(Method::OPTIONS, MethodRouter::options, AnyHandler::new(handler))
     }
 
+    /// Adds an extension to the requests of the handler that was added last.
+    pub(in crate::http) fn with_extension(mut self, value: impl Copy + Send + Sync + 'static) -> Methods {
+        let (method, add, AnyHandler(inner)) = self.0.pop().expect("every constructor adds a handler");
+        let handler = move |mut request: Request, app| {
+            request.extensions_mut().insert(value);
+            inner(request, app)
+        };
+        self.with(method, add, AnyHandler(Arc::new(handler)))
+    }
+
     fn with(mut self, method: Method, add: AddMethod, handler: AnyHandler) -> Methods {
         self.0.push((method, add, handler));
         self

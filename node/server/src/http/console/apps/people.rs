@@ -3,8 +3,7 @@
 
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use symbolon_core::ask::{Actor, Receipt};
-use symbolon_core::oauth::TakeBack;
+use symbolon_core::ask::Receipt;
 use symbolon_core::state::{AppIndex, Client, View};
 use symbolon_core::time::Wall;
 
@@ -16,8 +15,7 @@ use crate::http::App;
 use crate::http::console::kept::{CachedIndex, Index};
 use crate::http::console::line::url_safe;
 use crate::http::console::people::{called, page_of};
-use crate::http::login::people::not_now;
-use crate::http::middleware::read::{self, Named, soon};
+use crate::http::middleware::read::{self, Named};
 use crate::i18n::Words;
 
 /// People on one page.
@@ -100,9 +98,7 @@ pub(super) async fn end(console: Console, Named(id): Named, request: Request) ->
     let mut last = Receipt::default();
     for client in further(&view, &id, client).into_iter().chain([id.clone()]) {
         let Some(user) = user else { break };
-        let question = TakeBack { user: user.to_owned(), client };
-        let done = console.app.ask(Actor::User(console.session.user.clone()), question, Some(soon())).await;
-        ((), last) = done.map_err(|unavailable| not_now(&console.app, &unavailable.to_string()))?;
+        last = console.revoke_access(user.to_owned(), client).await?;
     }
     Ok(console.done(&format!("/ui/apps/{}", segment(&id)), "ended", &last))
 }
