@@ -12,6 +12,7 @@ mod software_key;
 mod access_drawn;
 mod access_rules;
 mod admin_api_tokens;
+mod admin_authorization;
 mod admin_import;
 mod admin_repeats;
 mod app_index;

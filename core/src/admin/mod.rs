@@ -4,6 +4,7 @@
 mod access;
 mod api_tokens;
 pub mod apply;
+mod authorize;
 mod clients;
 mod factors;
 mod groups;
@@ -23,7 +24,6 @@ mod register;
 mod rename;
 mod sessions;
 mod settings;
-mod token_guard;
 mod users;
 
 pub use access::{SetDenial, Verdict, Why};
@@ -32,6 +32,7 @@ pub use api_tokens::{
     MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, MAX_RECENTLY_EXPIRED_TOKENS, RevokeApiToken, TransferApiToken,
     api_token_id,
 };
+pub use authorize::{OnBehalfOf, Principal, authorize};
 pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 pub use factors::ResetFactors;
 pub use groups::{DeleteGroup, EditGroup, SetMembership};
@@ -52,9 +53,8 @@ pub use policies::SetPolicies;
 pub use recovery::{AcceptDatabase, DuringBootstrap, Resume, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use rename::{RenameGroup, RenameUser};
-pub use sessions::{EndEverything, EndListedSession, EndSession, EndSessions};
+pub use sessions::{EndAppAccess, EndEverything, EndListedSession, EndSession, EndSessions};
 pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
-pub use token_guard::OnBehalfOf;
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
 

@@ -25,7 +25,9 @@ use super::webauthn::Answer;
 use crate::ask::{Actor, Change, Context, Decided, Decision, Refusal, Stop};
 use crate::codec;
 use crate::mutants::{self, Mutant};
-use crate::state::{Activity, Credential, DataKey, KnownCutoffs, Names, Profile, Rejection, Sub, Subject};
+use crate::state::{
+    Activity, Credential, DataKey, KnownCutoffs, Names, Permission, Profile, Rejection, Sub, Subject, View,
+};
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon way in by a link v1";
@@ -397,6 +399,10 @@ impl Decision for MakeLink {
             LinkPurpose::Invitation => format!("invite {}", self.user),
             LinkPurpose::Reset => format!("reset {}", self.user),
         }
+    }
+
+    fn answer_permission(&self, state: &View) -> Option<Permission> {
+        Some(state.link_permission(&self.user))
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Option<Link>, Refusal> {

@@ -29,6 +29,7 @@ mod former_subject;
 mod found;
 mod grant;
 mod group;
+mod guard;
 mod import_marker;
 mod imported_factor;
 mod imported_hash;
@@ -105,6 +106,7 @@ pub use former_subject::{FormerSubjects, MAX_SUBJECT_BYTES, SubjectOwner, Subjec
 pub use found::Aliases;
 pub use grant::{ClaimStatus, CodeClaim, GrantId, REDEMPTION_BYTES};
 pub use group::{Group, Membership};
+pub use guard::Guard;
 pub use import_marker::ImportMarker;
 pub(crate) use imported_factor::parent_domains;
 pub use imported_factor::{PasskeyHandle, TotpAlgorithm, TotpKey};

@@ -7,7 +7,7 @@ use super::{Letter, Link, LinkFault, LinkPurpose, Maker};
 use crate::ask::{Actor, Context, Decided, Decision, Refusal, Stop};
 use crate::login::password::LoginFault;
 use crate::login::{AccountFault, sealed};
-use crate::state::{DataKey, Enrolment, Sub, View};
+use crate::state::{DataKey, Enrolment, Permission, Sub, View};
 
 /// A separate label keeps these links from setting a password.
 const LABEL: &[u8] = b"symbolon enrolment link v1";
@@ -69,6 +69,10 @@ impl Decision for MakeEnrolmentLink {
 
     fn subject(&self) -> String {
         format!("enroll {}", self.user)
+    }
+
+    fn answer_permission(&self, state: &View) -> Option<Permission> {
+        Some(state.link_permission(&self.user))
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Option<Link>, Refusal> {

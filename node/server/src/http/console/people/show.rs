@@ -4,9 +4,7 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use symbolon_core::admin::{EditUser, EndListedSession, SetMembership};
-use symbolon_core::ask::Actor;
 use symbolon_core::login::foreign_hash;
-use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{Group, Member, Namespace, Profile, User, View};
 
 use super::super::Console;
@@ -17,9 +15,9 @@ use super::list::PROPOSED_GROUPS;
 use super::{below, called, help, is_in_directory, nobody, page_of, question_of, ways_in, why};
 use crate::http::account::app_passwords::{self, ShownAppPassword};
 use crate::http::account::{ShownApp, ShownSession, apps, shown_session};
-use crate::http::login::people::{again, go, not_now, render};
+use crate::http::login::people::{again, go, render};
 use crate::http::login::session::session_id;
-use crate::http::middleware::read::{self, Named, Wait, soon};
+use crate::http::middleware::read::{self, Named, Wait};
 use crate::i18n::Words;
 
 #[derive(Template)]
@@ -116,9 +114,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
 pub(super) async fn end_one(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     if let Some(client) = form.get("app") {
-        let (actor, client) = (Actor::User(console.session.user.clone()), client.to_owned());
-        let done = console.app.ask(actor, TakeBack { user: name.clone(), client }, Some(soon())).await;
-        let ((), receipt) = done.map_err(|unavailable| not_now(&console.app, &unavailable.to_string()))?;
+        let receipt = console.revoke_access(name.clone(), client.to_owned()).await?;
         return Ok(console.done(&page_of(&name), "saved", &receipt));
     }
     let Some(sid) = session_id(form.get("session").unwrap_or_default()) else {
