@@ -21,6 +21,9 @@ impl Capability {
 
     /// The node merges concurrent edits by field, and respects deletion markers.
     pub const FIELD_MERGE: Capability = Capability(24);
+    /// The node enforces the policy `require_recent_sign_in`.
+    pub const RECENT_SIGN_IN: Capability = Capability(25);
+
     /// The node applies replicated settings.
     pub const SETTINGS: Capability = Capability(6);
 
@@ -72,6 +75,7 @@ impl Capability {
         Self::ISSUER_ARBITER,
         Self::SESSION_RENEWAL,
         Self::FIELD_MERGE,
+        Self::RECENT_SIGN_IN,
         Self::SETTINGS,
         Self::POLICIES,
         Self::API_TOKENS,

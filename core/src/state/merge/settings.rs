@@ -119,7 +119,7 @@ impl Editable for ClusterPolicies {
     fn merge(&mut self, theirs: &ClusterPolicies, merger: &mut Merger<'_>) {
         let ClusterPolicies { policies, since, author } = self;
         merge_fields! { Policies, policies, theirs.policies, merger;
-            greater: two_factor, check_passwords, min_password_length, suspend_app_passwords;
+            greater: two_factor, check_passwords, min_password_length, suspend_app_passwords, require_recent_sign_in;
             less: two_factor_grace_days;
             restrictions: two_factor_groups;
         }
