@@ -342,3 +342,30 @@ fn record_announces_a_bounded_number_of_overridden_sections() {
     let announced = cluster.nodes[0].view.nodes.values().map(|record| record.local_sections.len());
     assert_eq!(announced.max(), Some(MAX_LOCAL_SECTIONS));
 }
+
+#[test]
+fn another_source_of_user_ids_requires_confirmation_once_a_provider_has_users() {
+    let url = "https://other.example";
+    for values in
+        [json!({ "claims": ["sub = number"] }), json!({ "token_endpoint": url }), json!({ "userinfo_endpoint": url })]
+    {
+        let mut cluster = with_provider();
+        let mut changed = provider(values);
+        cluster.ask(0, request(&cluster, 0, work(), changed.clone())).expect("there are no users yet");
+        sign_in(&mut cluster, 0, "eva").expect("a new user");
+        let claims = [changed.list("claims"), &["name = login".to_owned()]].concat();
+        changed.values.insert("claims".into(), SettingValue::List(claims));
+        cluster.ask(0, request(&cluster, 0, work(), changed.clone())).expect("other claims identify no user");
+        for is_removed in [false, true] {
+            if is_removed {
+                remove(&mut cluster, 0, work());
+            }
+            for name in [work(), SectionName::Upstream("copy".into())] {
+                let request = request(&cluster, 0, name, provider(json!({})));
+                assert_eq!(refused(&mut cluster, request), SaveSettings::UNCONFIRMED);
+            }
+        }
+        cluster.ask(0, request(&cluster, 0, work(), changed)).expect("the provider is restored unchanged");
+        save(&mut cluster, 0, provider(json!({})));
+    }
+}

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, MAX_PROVIDERS, SectionName, SectionSettings, SiteLogo, StoredSection, View};
+use crate::state::{Capability, MAX_PROVIDERS, Member, SectionName, SectionSettings, SiteLogo, StoredSection, View};
 
 /// Saves sections, either all of them or none.
 #[derive(Debug)]
@@ -120,7 +120,7 @@ impl SectionUpdate {
         if self.section == SectionName::Keycloak && !self.settings.list("realms").is_empty() {
             state.check_keycloak_support(SaveSettings::UNSUPPORTED)?;
         }
-        if !same_users && self.may_change_users(state) {
+        if !same_users && (self.may_change_users(state) || self.changes_subject_source(state)) {
             let problem = "this change could give existing accounts to other people: confirm that the new server \
                            has the same users with the same IDs";
             return Err(Refusal::invalid(SaveSettings::UNCONFIRMED, problem));
@@ -166,6 +166,23 @@ impl SectionUpdate {
         let is_local = state.config.local_sections.get("directory") == Some(&self.settings.fingerprint());
         let is_restored = state.stored_sections(&self.section).iter().any(|former| !differs(&former.settings));
         !is_local && !is_restored && !state.users_with_account(&[directory.issuer].into()).is_empty()
+    }
+
+    /// Whether the IDs of a provider's existing accounts would come from another endpoint or claim.
+    fn changes_subject_source(&self, state: &View) -> bool {
+        let Some(provider) = self.settings.provider(&self.section) else { return false };
+        let issuer = self.original_issuer(state).unwrap_or(provider.issuer);
+        let mut known = Vec::from_iter(self.based_on.as_ref().map(SectionSettings::subject_source));
+        if known.is_empty() {
+            // A new provider inherits the accounts of all current and removed providers with its issuer.
+            for name in state.ids(StoredSection::COLLECTION, "").filter_map(|id| SectionName::parse(id)) {
+                let mut stored = state.stored_sections(&name);
+                stored.retain(|other| other.account_issuer(&name).as_ref() == Some(&issuer));
+                known.extend(stored.iter().map(|other| other.settings.subject_source()));
+            }
+        }
+        known.iter().any(|source| *source != self.settings.subject_source())
+            && !state.users_with_account(&[issuer].into()).is_empty()
     }
 
     /// The issuer under which the provider's accounts stay, if that is not its new issuer.
@@ -217,6 +234,7 @@ impl Decision for RemoveSettings {
         };
         let mut values = current.settings.values.clone();
         values.retain(|key, _| section.identity_keys().contains(&key.as_str()));
+        values.extend(current.settings.subject_source());
         let removal = StoredSection {
             settings: SectionSettings { values, ..SectionSettings::default() },
             is_removed: true,

@@ -170,6 +170,18 @@ impl SectionSettings {
         keys.iter().copied().find(|key| self.values.get(*key) != other.values.get(*key))
     }
 
+    /// The values that determine which user ID a provider reports under its issuer.
+    pub(crate) fn subject_source(&self) -> BTreeMap<String, SettingValue> {
+        let mut values = self.values.clone();
+        values.retain(|key, _| ["token_endpoint", "userinfo_endpoint"].contains(&key.as_str()));
+        let mut mappings = self.list("claims").to_vec();
+        mappings.retain(|mapping| matches!(mapping.split_once(" = "), Some(("sub", source)) if source != "sub"));
+        if !mappings.is_empty() {
+            values.insert("claims".to_owned(), SettingValue::List(mappings));
+        }
+        values
+    }
+
     /// Copies the secrets of `stored` that a request omitted, unless these settings have no use for them.
     ///
     /// # Errors
