@@ -1,6 +1,7 @@
 //! Resetting a user's factors: for somebody who lost their phone and their recovery codes.
 
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
+use crate::login::exposure::remove_factors;
 
 /// Removes a user's authenticator app, passkeys and recovery codes, and ends all their sessions and tokens. Their
 /// password is enough then, unless a policy requires a second factor. Factors that another node writes concurrently are invalid too.
@@ -22,10 +23,8 @@ impl Decision for ResetFactors {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         let user = on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
-        let mut changes: Vec<Change> = on.state.factor_cells(&self.name).into_iter().map(Change::Remove).collect();
-        if let Some(resets) = on.state.after_reset(&self.name, user.sub) {
-            changes.push(Change::put(self.name.as_str(), &resets)?);
-        }
+        let mut changes = Vec::new();
+        remove_factors(on.state, &self.name, user.sub, &mut changes)?;
         changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
         Ok(((), changes))
     }

@@ -14,6 +14,7 @@ use crate::ask::{
 };
 use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INVITATION_RETENTION};
 use crate::fault::Invalid;
+use crate::login::exposure::Channel;
 use crate::state::{
     Activity, Capability, CellId, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse, Member,
     Membership, Profile, Rejection, Subject, UserInvitation, View, WriteKind, name, status,
@@ -337,6 +338,9 @@ impl Decision for UseInvitation {
         }
         let record = InvitationUse { user: user.clone(), sub, at: on.now.wall };
         changes.push(Change::put(InvitationUse::id(state, &id, sub), &record)?);
+        if let Some(token) = invitation.creator.as_ref().and_then(|creator| creator.api_token.as_deref()) {
+            Channel::of_token(state, token).record(state, &mut changes);
+        }
         Ok((user, changes))
     }
 }

@@ -9,12 +9,13 @@ use super::{SetMembership, must_repeat_denials, patched};
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal, Revocation, Stop, Work};
 use crate::config::StaticUser;
 use crate::fault::Invalid;
-use crate::login::foreign_hash;
+use crate::login::{exposure, foreign_hash};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, CellId, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group, ImportedPassword,
-    Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, WriteKind, name, status,
+    AppPassword, CellId, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects, Group,
+    ImportedPassword, Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, WriteKind, name,
+    status,
 };
 use crate::time::Wall;
 
@@ -176,6 +177,9 @@ impl Decision for UpdateUser {
                 changes.extend(membership.judge(on)?.1);
             }
         }
+        // Each membership was decided on the same record, so the last one would replace the others' acceptance.
+        let [joined, _] = self.difference(on.state);
+        joined.into_iter().for_each(|group| exposure::accept(on.state, &self.edit.name, group, &mut changes));
         Ok(((), changes))
     }
 }
@@ -262,6 +266,7 @@ impl Decision for DeleteUser {
             Change::remove::<FactorResets>(&self.name),
             Change::remove::<Enrolments>(&self.name),
         ]);
+        changes.extend(Change::remove_if_present::<Exposure>(on.state, &self.name));
         changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
         changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
         changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));

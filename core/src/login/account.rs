@@ -565,13 +565,17 @@ impl Decision for UntieUpstream {
             return Ok(((), Vec::new()));
         };
         another_way(on.state, user, "account")?;
-        let changes = identity.changes.saturating_add(1);
-        let removed = UpstreamIdentity { is_removed: true, changes, ..(*identity).clone() };
         let mut changes = self.session.and_end_all(on, Vec::new());
-        changes.push(Change::put(account.as_str(), &removed)?);
-        changes.push(Change::Remove(UpstreamIdentity::listing(user, account)));
+        changes.extend(unlink(account, identity)?);
         Ok(((), changes))
     }
+}
+
+/// The changes that remove the link to an upstream account.
+pub(super) fn unlink(id: &str, account: &UpstreamIdentity) -> Result<[Change; 2], Invalid> {
+    let removed =
+        UpstreamIdentity { is_removed: true, changes: account.changes.saturating_add(1), ..account.clone() };
+    Ok([Change::put(id, &removed)?, Change::Remove(UpstreamIdentity::listing(&account.user, id))])
 }
 
 impl Decision for ContinueSession {

@@ -16,6 +16,7 @@ use self::dependencies::Dependencies;
 use self::forgotten::may_help_themselves;
 pub use self::forgotten::{ForgotPassword, ForgotPasswordForApp, Forgotten};
 use super::account::{AccountFault, AddPasskey, NewPasskey, set_password};
+use super::exposure::{self, Channel};
 use super::passkey;
 use super::password::LoginFault;
 use super::sealed::{self, UnsealFault};
@@ -521,6 +522,13 @@ fn by_link<T>(
     // A link that changes nothing is only looked at, perhaps by a program that scans mails.
     if !changes.is_empty() {
         changes.extend(letter.confirm_address(on));
+        let channel = letter.channel(on.state);
+        channel.record(on.state, &mut changes);
+        if matches!((&letter.maker, letter.purpose, channel), (Maker::Operator, LinkPurpose::Reset, Channel::Trusted))
+        {
+            exposure::restore_role(on.state, user, letter.sub, &mut changes)
+                .map_err(|invalid| LinkFault::Account(invalid.into()))?;
+        }
     }
     Ok(((session, answer), changes))
 }

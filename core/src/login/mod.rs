@@ -7,6 +7,7 @@ mod app_password;
 mod browser;
 mod directory;
 mod enrolment;
+pub(crate) mod exposure;
 pub mod foreign_hash;
 mod form_secret;
 pub mod hbac;

@@ -173,6 +173,10 @@ pub(super) fn let_in(
             Err(_) => return Err(UpstreamFault::Untrue("a user cannot be created from its claims").into()),
         },
     };
+    if let Some(removal) = remove_exposed_password(who, upstream, on.state, &user) {
+        // The removal revokes all sessions, so it must be written before this sign-in opens one.
+        return Err(Stop::Work(crate::ask::Work::Settle(removal)));
+    }
     let standing = if is_directory(on.state, upstream) { DirectoryStatus::Free } else { standing(on, &user) };
     changes.extend(match standing {
         DirectoryStatus::Free => who.updates(on.state, upstream, &user, Some(sub)),
@@ -197,6 +201,12 @@ pub(super) fn let_in(
         Some(passed) => Ok((passed, changes)),
         None => Err(UpstreamFault::NotReady.into()),
     }
+}
+
+/// The changes that remove a password which alone would withhold a role that the provider grants.
+fn remove_exposed_password(who: &Vouched, upstream: &Upstream, state: &View, user: &str) -> Option<Vec<Change>> {
+    let is_withheld = |group: &String| state.confers_role(group) && state.withholds_role(user, group);
+    super::exposure::remove_password(state, user).filter(|_| who.groups(state, upstream).iter().any(is_withheld))
 }
 
 fn is_directory(state: &View, upstream: &Upstream) -> bool {

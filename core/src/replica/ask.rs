@@ -12,6 +12,7 @@ use crate::ask::{
     WriteConcern,
 };
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
+use crate::login::exposure::Channel;
 use crate::mutants::{self, Mutant};
 use crate::state::{Activity, LookupQuorum, MissingData, View, WriteKind};
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
@@ -112,7 +113,10 @@ impl Replica {
         asked.known.wait_since(self.clock.wall());
         let max_delays = if matches!(outcome, Outcome::Work(Work::Call(_))) { MAX_CALLS } else { MAX_DELAYS };
         match outcome {
-            Outcome::Done { answer, changes } => self.carry_out(call, &asked, answer, changes),
+            Outcome::Done { answer, mut changes } => {
+                Channel::Session.record(&state, &mut changes);
+                self.carry_out(call, &asked, answer, changes);
+            }
             Outcome::Missing(wanted, answer) if asked.known.is_nowhere(&wanted) => {
                 self.carry_out(call, &asked, answer, Vec::new());
             }

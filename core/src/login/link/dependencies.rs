@@ -6,6 +6,7 @@ use minicbor::{Decode, Encode};
 
 use super::{Letter, LinkFault, Maker};
 use crate::ask::Stop;
+use crate::login::exposure::Channel;
 use crate::mutants::{self, Mutant};
 use crate::state::{
     CredentialKind, DataKey, Names, Permission, Rejection, Requirements, Revocable, Subject, Validity, View, enforce,
@@ -109,6 +110,18 @@ impl Letter {
             return Err(Stop::Missing(view.referenced(DataKey::User(self.user.clone())), LinkFault::Void));
         }
         Ok(())
+    }
+
+    /// Who could have used the link.
+    pub(super) fn channel(&self, view: &View) -> Channel {
+        let is_exposed = |address| view.exposure(&self.user).is_some_and(|record| record.addresses.contains(address));
+        match (&self.mailed_to, self.api_token(), &self.maker) {
+            (Some(address), ..) if is_exposed(address) => Channel::ExposedMailbox,
+            (Some(_), ..) | (None, None, Maker::Operator) => Channel::Trusted,
+            (None, Some(id), _) => Channel::of_token(view, id),
+            (None, None, Maker::Person { user, .. }) if view.is_admin(user) => Channel::Trusted,
+            (None, None, _) => Channel::Lesser,
+        }
     }
 
     /// Makes the link depend on the API token with this ID.

@@ -1,0 +1,188 @@
+//! Credentials that a lesser role could have chosen do not carry a role that is gained automatically.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Actor, Context, Known};
+use symbolon_core::config::{Config, Upstream};
+use symbolon_core::login::*;
+use symbolon_core::state::{ObjectKind, TokenGrant, TokenRole};
+use symbolon_core::testkit::{ADMINS, USER};
+
+use crate::common::cluster::Cluster;
+
+const PASSWORD: &str = "quiet maple harbor lantern";
+
+/// Two nodes with the help desk member hal and a provider's user eva. The provider maps `it` to the administrators.
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::of(2);
+    let provider = Upstream {
+        name: "work".into(),
+        issuer: "https://work.example".into(),
+        adds_users: true,
+        groups_claim: "groups".into(),
+        groups: vec![("it".into(), ADMINS.into())],
+        ..Upstream::default()
+    };
+    for place in 0..2 {
+        let config = Config { upstreams: vec![provider.clone()], ..Config::clone(&cluster.nodes[place].config) };
+        cluster.reconfigure(place, config);
+    }
+    cluster.run_ms(5_000);
+    cluster.ask(0, EditGroup { name: "helpdesk".into(), fields: json!({}) }).expect("a new group");
+    let groups = ["helpdesk".into()].into();
+    cluster.ask(0, AddUser { name: "hal".into(), profile: json!({}), groups, password: None }).expect("a new user");
+    at_provider(&mut cluster, 0, "eva", "staff");
+    cluster.run_ms(2_000);
+    cluster
+}
+
+fn account(name: &str, group: &str) -> Vouched {
+    let claims = serde_json::from_value(json!({ "preferred_username": name, "groups": [group] })).expect("claims");
+    Vouched { upstream: "work".into(), subject: name.into(), claims, authenticated: None }
+}
+
+fn at_provider(cluster: &mut Cluster, place: usize, name: &str, group: &str) -> LoggedIn {
+    cluster.ask(place, LogInFromUpstream(account(name, group))).expect("a sign-in").signed_in().expect("one factor")
+}
+
+fn hal() -> Actor {
+    Actor::User("hal".into())
+}
+
+fn token(cluster: &mut Cluster, grants: &[TokenGrant]) -> Actor {
+    let request = CreateApiToken {
+        name: format!("ci{}", grants.len()),
+        role: TokenRole::Admin,
+        grants: grants.iter().copied().collect(),
+        lifetime: Duration::from_secs(24 * 3600),
+        owner: Some(USER.into()),
+        creator: Actor::Operator,
+    };
+    let id = cluster.ask(0, request).expect("a token").id;
+    Actor::ApiToken(Arc::new(cluster.nodes[0].view.token_access(&id).expect("it exists")))
+}
+
+/// Sets eva's password with a link, which is shown to its creator unless it is mailed.
+fn reset(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> LoggedIn {
+    let like = MakeLink { user: "eva".into(), purpose: LinkPurpose::Reset, maker };
+    let link = match mailed_to {
+        Some(address) => cluster.ask(0, MakeMailedLink { like, address: address.into() }),
+        None => cluster.ask(0, like),
+    };
+    let link = link.expect("permitted").expect("a link").address.rsplit('/').next().expect("a value").to_owned();
+    let form = UseLink { link: link.into(), user: "eva".into(), session: None, password: PASSWORD.to_owned().into() };
+    let session = cluster.ask(0, form).expect("a valid link");
+    cluster.ask(0, ContinueSession { session }).expect("a session")
+}
+
+fn promote_by_apply(cluster: &mut Cluster) {
+    let (configuration, actor) = ("main".into(), Actor::Operator);
+    let run = Run { configuration, actor, adopt: true, delete: false, overwrite: false, same_users: false };
+    let object = Object::new(ObjectKind::User, "eva", json!({ "groups": [ADMINS] }).as_object().cloned());
+    let node = &cluster.nodes[0];
+    let on = Context { state: &node.view, known: &Known::default(), now: cluster.now(0), crypto: &node.crypto };
+    let plan = apply::plan(&on, &run, std::slice::from_ref(&object)).expect("a plan");
+    let steps = vec![(object, plan.steps[0].1.digest.clone())];
+    cluster.ask(0, ApplySteps { run, steps }).expect("it is applied");
+    assert!(cluster.nodes[0].view.is_member("eva", ADMINS));
+}
+
+fn by_hand(group: &str) -> SetMembership {
+    SetMembership { user: "eva".into(), group: group.into(), belongs: true }
+}
+
+fn is_admin(cluster: &Cluster) -> bool {
+    cluster.nodes[0].view.is_admin("eva")
+}
+
+fn heal(cluster: &mut Cluster) {
+    cluster.split(0, 1, false);
+    cluster.run_ms(60_000);
+    cluster.assert_converged();
+}
+
+#[test]
+fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition() {
+    for is_partitioned in [false, true] {
+        let mut cluster = cluster();
+        cluster.split(0, 1, is_partitioned);
+        let taken = reset(&mut cluster, hal(), None);
+        if is_partitioned {
+            at_provider(&mut cluster, 1, "eva", "it");
+            heal(&mut cluster);
+            assert!(cluster.nodes.iter().all(|node| !node.view.is_admin("eva")));
+        }
+        let own = at_provider(&mut cluster, 0, "eva", "it");
+        assert!(is_admin(&cluster) && cluster.nodes[0].view.credential("eva").is_none());
+        assert!(cluster.ask(0, OpenSession { cookie: own.cookie }).is_ok());
+        assert!(cluster.ask(0, OpenSession { cookie: taken.cookie }).is_err());
+    }
+}
+
+#[test]
+fn credentials_added_with_an_exposed_password_withhold_the_role_until_a_link_from_the_host() {
+    let mut cluster = cluster();
+    let session = reset(&mut cluster, hal(), None).session;
+    cluster.ask(0, TieUpstream { session: session.clone(), who: account("hal", "") }).expect("it is linked");
+    cluster.ask(0, ChangePassword { session, password: format!("{PASSWORD}s").into() }).expect("it is changed");
+    at_provider(&mut cluster, 0, "eva", "it");
+    assert!(!is_admin(&cluster));
+    reset(&mut cluster, Actor::User(USER.into()), None);
+    assert!(!is_admin(&cluster));
+    reset(&mut cluster, Actor::Operator, None);
+    assert!(is_admin(&cluster) && cluster.nodes[0].view.upstream_identities("eva").len() == 1);
+}
+
+#[test]
+fn account_linked_concurrently_with_a_reset_withholds_the_role() {
+    let mut cluster = cluster();
+    let session = reset(&mut cluster, hal(), None).session;
+    promote_by_apply(&mut cluster);
+    cluster.run_ms(2_000);
+    cluster.split(0, 1, true);
+    cluster.run_ms(120_000);
+    cluster.ask(1, TieUpstream { session, who: account("hal", "") }).expect("it is linked");
+    reset(&mut cluster, Actor::Operator, None);
+    heal(&mut cluster);
+    assert!(!is_admin(&cluster));
+}
+
+#[test]
+fn password_link_or_address_from_a_token_carries_an_applied_role_only_with_the_grant() {
+    for grants in [&[][..], &[TokenGrant::Administrators]] {
+        for way in ["password", "link", "address"] {
+            let mut cluster = cluster();
+            let (token, address) = (token(&mut cluster, grants), "eva@example.org");
+            let password = (way == "password").then(|| Password::Hash("hash".into()));
+            let edit = EditUser { name: "eva".into(), profile: json!({ "email": address }), password };
+            cluster.ask(0, OnBehalfOf(token.clone(), edit)).expect("eva has no role");
+            match way {
+                "link" => drop(reset(&mut cluster, token, None)),
+                "address" => drop(reset(&mut cluster, hal(), Some(address))),
+                _ => {}
+            }
+            promote_by_apply(&mut cluster);
+            assert_eq!(is_admin(&cluster), !grants.is_empty(), "{way}");
+            reset(&mut cluster, Actor::User(USER.into()), None);
+            assert!(is_admin(&cluster), "{way}");
+        }
+    }
+}
+
+#[test]
+fn promotion_by_hand_accepts_the_credentials_for_that_role_and_requires_the_grant() {
+    let mut cluster = cluster();
+    reset(&mut cluster, hal(), None);
+    cluster.ask(0, by_hand("helpdesk")).expect("she exists");
+    assert!(cluster.nodes[0].view.is_helper("eva"));
+    promote_by_apply(&mut cluster);
+    assert!(!is_admin(&cluster));
+    let token = token(&mut cluster, &[]);
+    assert!(cluster.ask(0, OnBehalfOf(token, by_hand(ADMINS))).is_err());
+    cluster.ask(0, by_hand(ADMINS)).expect("she exists");
+    assert!(is_admin(&cluster));
+}
