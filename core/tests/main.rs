@@ -24,6 +24,7 @@ mod crdt_laws;
 mod crdt_mutants;
 mod crdt_store;
 mod crdt_vector;
+mod credential_exposure;
 mod crypto_keys;
 mod envelope_frames;
 mod envelope_packet;

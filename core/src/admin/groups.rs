@@ -4,6 +4,7 @@ use serde_json::Value as Json;
 
 use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
+use crate::login::exposure;
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{Group, Membership, Namespace, ObjectKind, WriteKind};
@@ -114,14 +115,20 @@ impl Decision for SetMembership {
         let user = on.state.user(&self.user).ok_or_else(|| Refusal::not_found("user", self.user.as_str()))?;
         on.state.get::<Group>(&self.group).ok_or_else(|| Refusal::not_found("group", self.group.as_str()))?;
         let id = Membership::id(&self.user, &self.group);
-        let changes = match (on.state.of_user::<Membership>(&self.user, &id).is_some(), self.belongs) {
-            (true, true) | (false, false) => Vec::new(),
-            (false, true) => vec![Change::put(
+        // Accepting exposed credentials writes the membership again, so that it requires the same permission.
+        let is_withheld = on.state.confers_role(&self.group) && on.state.withholds_role(&self.user, &self.group);
+        let mut changes = match (on.state.of_user::<Membership>(&self.user, &id).is_some(), self.belongs) {
+            (true, true) if !is_withheld => Vec::new(),
+            (false, false) => Vec::new(),
+            (_, true) => vec![Change::put(
                 id,
                 &Membership { sub: Some(user.sub).filter(|_| !mutants::on(Mutant::GroupsInherited)) },
             )?],
             (true, false) => vec![Change::remove::<Membership>(&id)],
         };
+        if self.belongs && !changes.is_empty() {
+            exposure::accept(on.state, &self.user, &self.group, &mut changes);
+        }
         Ok(((), changes))
     }
 }

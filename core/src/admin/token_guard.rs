@@ -4,6 +4,7 @@
 use super::api_tokens::{ApiTokenFault, active_access};
 use super::node_invitations::record_inviter;
 use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, Work};
+use crate::login::exposure::Channel;
 use crate::state::{
     AppPassword, Authenticator, CellId, Collection, Credential, FactorResets, FormerSubjects, Group, Member,
     Membership, Passkey, Permission, Profile, RecoveryCodes, Sub, TokenDenial, TokenGrant, TotpKey, UpstreamIdentity,
@@ -53,6 +54,9 @@ impl<T: Send + 'static, Q: Question<Answer = Result<T, Refusal>>> Question for O
             && let Err(refusal) = record_inviter(on, &self.0, changes)
         {
             return Outcome::answer(Err(refusal));
+        }
+        if let Outcome::Done { changes, .. } = &mut outcome {
+            Channel::of_actor(on.state, &self.0).record(on.state, changes);
         }
         let Actor::ApiToken(token) = &self.0 else { return outcome };
         let needed = match &outcome {

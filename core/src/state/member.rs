@@ -62,6 +62,7 @@ pub const TABLE: &[Kind] = &[
     held::<super::FormerSubjects>(CommitE7f74b7),
     held::<super::SubjectOwner>(CommitE7f74b7),
     held::<FactorResets>(CommitE7f74b7),
+    held::<super::Exposure>(Current),
     held::<Enrolments>(CommitE7f74b7),
     held::<ClusterPolicies>(CommitE7f74b7),
     held::<FilePolicyStart>(CommitE7f74b7),

@@ -22,6 +22,7 @@ mod early_cutoff;
 mod email_change;
 mod entry;
 mod exchange;
+mod exposure;
 mod factor;
 mod factor_resets;
 mod factor_usability;
@@ -96,6 +97,7 @@ pub use cutoff::{KnownCutoffs, Subject};
 pub use email_change::{EmailChange, ProfileSource};
 pub use entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES, Names};
 pub use exchange::ExchangeRule;
+pub use exposure::Exposure;
 pub use factor::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, MAX_RECOVERY_CODES, Passkey, RecoveryCodes,
 };

@@ -220,13 +220,14 @@ impl View {
 
     /// Whether a user may administer the cluster now.
     pub fn is_admin(&self, user: &str) -> bool {
-        self.is_member(user, self.admin_group())
+        let group = self.admin_group();
+        self.is_member(user, group) && !self.withholds_role(user, group)
     }
 
     /// Returns true if a user may help people who are locked out. Administrators do not count as helpers.
     pub fn is_helper(&self, user: &str) -> bool {
         let group = self.helper_group();
-        !group.is_empty() && self.is_member(user, group) && !self.is_admin(user)
+        !group.is_empty() && self.is_member(user, group) && !self.withholds_role(user, group) && !self.is_admin(user)
     }
 
     /// Returns true if `maker` may create a sign-in link for `person`. Helpers may do so only for people who are neither helpers nor

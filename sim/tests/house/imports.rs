@@ -15,6 +15,7 @@ const CORE: &[(&str, &[&str])] = &[
         "replica",
         &[
             "admin",
+            "login",
             "ask",
             "admission",
             "gossip",

@@ -10,7 +10,7 @@ use crate::ask::{Change, Context, Decision, Refusal, Stop};
 use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{AppDenial, AppRule, AppliedMark, Collection, Member, Ownership, View, status};
+use crate::state::{AppDenial, AppRule, AppliedMark, Collection, Exposure, Member, Ownership, View, status};
 
 /// The collections in which it matters whether a configuration or an administrator wrote a restriction.
 const MARKED: [Collection; 4] = [status::USERS, status::CLIENTS, AppRule::COLLECTION, AppDenial::COLLECTION];
@@ -44,7 +44,9 @@ impl Draft<'_> {
     }
 
     pub fn decide(&mut self, decision: &impl Decision<Fault = Refusal>) -> Drafted {
-        let (_, changes) = decision.judge(&self.context())?;
+        let (_, mut changes) = decision.judge(&self.context())?;
+        // Only a promotion by hand accepts credentials that a lesser role could have chosen.
+        changes.retain(|change| !matches!(change, Change::Put(cell, _) if cell.collection == Exposure::COLLECTION));
         changes.into_iter().try_for_each(|change| self.write(change))
     }
 

@@ -51,6 +51,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<SiteLogo>,
     same::<Ownership>,
     same::<AppliedMark>,
+    same::<Exposure>,
     same::<AppLogo>,
     same::<ApiToken>,
     same::<UserInvitation>,
@@ -159,6 +160,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&SiteLogo { bytes: vec![7; 16] }),
         of(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
         of(&AppliedMark {}),
+        of(&Exposure::default()),
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
         of(&UserInvitation {
