@@ -290,7 +290,7 @@ texts! {
     }
     person: Person {
         active, disabled, never_in, edit, new_link, new_password, sessions, no_sessions, apps, no_apps, app, since, end_sessions, groups,
-        no_groups, leave(group), join, add, about(name),
+        no_groups, role_withheld, exposed, leave(group), join, add, about(name),
         user_name, email, unconfirmed, phone, signs_in_with, password_changed, imported_hash, changed, sub, cannot_get_in, see_why, lost, lost_lead,
         reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
         confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others

@@ -308,8 +308,10 @@ async fn join(
     Named((user, group)): Named<(String, String)>,
     Params(wait): Params<Wait>,
 ) -> Result<Response, ApiError> {
-    done(&app, admin, SetMembership { user: meant(&app, user), group: group_key(&app, &group), belongs: true }, &wait)
-        .await
+    let user = meant(&app, user);
+    let question = SetMembership { user: user.clone(), group: group_key(&app, &group), belongs: true };
+    let (receipt, warning) = change_rights(&app, admin, question, &user, &wait).await?;
+    Ok(receipt_alone(&receipt, &wait, warning))
 }
 
 async fn leave(
@@ -332,7 +334,8 @@ where
     Ok(receipt_alone(&receipt, wait, warning))
 }
 
-/// Makes a change to a user. Returns its receipt, and a warning if the change removed the last administrator.
+/// Makes a change to a user. Returns its receipt, and a warning if the change removed the last administrator
+/// or gave a role to exposed credentials.
 async fn change_rights<Q>(
     app: &App,
     admin: Admin,
@@ -345,9 +348,18 @@ where
 {
     let administers =
         |view: &View, name: &str| view.is_admin(name) && view.user(name).is_some_and(|user| !user.is_disabled);
+    let rank = |view: &View| (view.is_admin(user), view.is_helper(user));
+    let former_rank = rank(&app.handle.view());
     let was_admin = administers(&app.handle.view(), user);
     let ((), receipt) = change(app, admin, question, wait).await?;
     let view = app.handle.view();
+    if rank(&view) > former_rank && view.exposure(user).is_some_and(|exposure| exposure.has_credential()) {
+        let warning = format!(
+            "the help desk or a restricted API token could have chosen this user's credentials. Review the linked \
+             accounts, and run `symbolon user reset-factors` and `symbolon user reset` for {user}"
+        );
+        return Ok((receipt, Some(warning)));
+    }
     // The search reads all users, so it runs only if the changed user has stopped being an administrator.
     let is_demoted = was_admin && !administers(&view, user);
     let warning = (is_demoted && !view.all::<Profile>("").any(|(name, _)| administers(&view, name))).then(|| {

@@ -103,6 +103,9 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
     if matches!(act, Act::Disable | Act::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
     }
+    if act == Act::MakeAdministrator && view.withholds_role(user, view.admin_group()) {
+        points.insert(0, console.app.text.person.exposed());
+    }
     if act.shuts_out() && is_last_administrator(console, &view, user) {
         points.insert(0, console.app.text.person_questions.last_administrator());
     }

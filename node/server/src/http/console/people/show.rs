@@ -44,6 +44,9 @@ struct PersonPage<'a> {
     locked_out: Option<Words<'a>>,
     is_in_directory: bool,
     has_factors: bool,
+    /// Whether a lesser role could have chosen a credential that no administrator has accepted.
+    is_exposed: bool,
+    has_withheld_role: bool,
     last_sign_in: Option<Words<'a>>,
     password_changed: Option<Words<'a>>,
     /// The algorithm of an imported password hash.
@@ -95,6 +98,8 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         ways_in: ways_in(console, view, login_name),
         is_in_directory: is_in_directory(view, login_name),
         has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
+        is_exposed: view.withholds_role(login_name, view.admin_group()),
+        has_withheld_role: view.has_withheld_role(login_name),
         last_sign_in: view.last_sign_in(login_name).map(|at| frame.time(at)),
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
         imported_hash: foreign_hash::scheme_of(view, login_name).map(|scheme| scheme.name()),
