@@ -95,6 +95,7 @@ fn signed_record() -> NodeRecord {
         obeys: Default::default(),
         capabilities: Default::default(),
         local_sections: Default::default(),
+        role_groups: None,
         ldap_url: Default::default(),
         unconfirmed: None,
         signed: Wall(0),

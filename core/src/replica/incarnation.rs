@@ -142,6 +142,7 @@ impl Replica {
             obeys: self.journal.head().obeyed(),
             capabilities: self.journal.head().capabilities(),
             local_sections: config.local_sections.clone().into_iter().take(MAX_LOCAL_SECTIONS).collect(),
+            role_groups: self.journal.head().role_groups_to_announce(),
             unconfirmed: self.recovery.mark(),
             signed: self.clock.wall(),
             raw: [].into(),
@@ -228,6 +229,7 @@ impl Replica {
         self.maintain_wrapping_keys();
         self.keep_roster();
         self.date_file_policies();
+        self.maintain_role_groups();
         self.purge();
         self.forget_removed();
         let (held, now) = (self.journal.durable().cells.vector(), self.clock.tick());

@@ -6,7 +6,7 @@ use super::{Fact, Replica};
 use crate::crdt::NodeId;
 use crate::crypto::JwsAlgorithm;
 use crate::mutants::{self, Mutant};
-use crate::state::Readiness;
+use crate::state::{Readiness, RoleGroupConflict};
 
 /// The description of the `unconfirmed` reason and alarm, with the remedy.
 const UNCONFIRMED: &str = "this node's database was lost, damaged or restored and may lack revocations: start a peer with an intact database, \
@@ -24,6 +24,13 @@ const KEY_PENDING: &str =
     "one of this node's signing keys is not active yet: it is being generated or replicated to peers";
 const KEY_UNSETTLED: &str = "this node waits up to two heartbeats for a peer to confirm that its signing keys were \
                              not withdrawn while it was off";
+const ROLES_DISAGREE: &str = "the nodes disagree about the administrator or help desk group: set both with \
+    `symbolon group roles` on a node's host";
+const ROLES_UNSUPPORTED: &str = "a node runs a version that applies its own users.admin_group and \
+    users.helper_group instead of the cluster's role groups: upgrade it";
+const ROLE_OPTION_IGNORED: &str = "this node's users.admin_group or users.helper_group differs from the cluster's \
+    role groups and is ignored: remove the option, or change the groups with \
+    `symbolon group roles`";
 
 /// All possible obstacles to serving. Each field is true if that obstacle exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +53,7 @@ pub(super) struct Against {
     unjoined: bool,
     impersonated: bool,
     doubled: bool,
+    role_groups: Option<RoleGroupConflict>,
     /// The names of the peers that lack a capability that is in use.
     outdated: String,
     /// The names of the peers whose membership statements a restored node waits for.
@@ -133,6 +141,9 @@ impl Against {
             (self.absent, "long_absence", LONG_ABSENCE),
             (self.clock_tie, "clock_disagreement", clock_tie),
             (!self.undelivered.is_empty(), "changes_missing", undelivered.as_str()),
+            (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLES_DISAGREE),
+            (self.role_groups == Some(RoleGroupConflict::OlderMember), "role_groups", ROLES_UNSUPPORTED),
+            (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", ROLE_OPTION_IGNORED),
         ];
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words.to_owned())).collect()
     }
@@ -197,6 +208,7 @@ impl Replica {
             unjoined: self.is_unjoined() && !self.clock.is_doubtful() && !self.recovery.is_verifying_members(),
             impersonated: self.gossip.stats.impersonations > 0,
             doubled: self.journal.head().roster.doubled().is_some(),
+            role_groups: view.role_group_conflict(),
             outdated: self.names_of(self.journal.head().outdated_peers().map(|record| record.node)),
             unanswered: self.names_of(self.unanswered_peers()),
             undelivered: self.names_of(undelivered.map(|peer| peer.node)),

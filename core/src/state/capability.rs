@@ -64,6 +64,9 @@ impl Capability {
     /// The node records sign-ins through upstream providers, and enforces the policy `suspend_app_passwords`.
     pub const APP_PASSWORD_SUSPENSION: Capability = Capability(23);
 
+    /// The node announces its role groups, and applies the cluster's.
+    pub const ROLE_GROUPS: Capability = Capability(26);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -84,6 +87,7 @@ impl Capability {
         Self::IMPORTED_HASHES,
         Self::IMPORTED_IDENTITIES,
         Self::KEYCLOAK,
+        Self::ROLE_GROUPS,
     ];
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, KemPublicKey, KeyId, PublicPoint, Signature, subject_key_id};
-use crate::state::{Capability, Collection, Unconfirmed, WrappingKeyId};
+use crate::state::{Capability, Collection, RoleGroups, Unconfirmed, WrappingKeyId};
 use crate::time::Wall;
 
 /// A node's own record, as its author signed it.
@@ -40,6 +40,8 @@ pub struct NodeRecord {
     pub capabilities: BTreeSet<Capability>,
     /// The sections of the replicated settings that the node overrides, each with its fingerprint.
     pub local_sections: BTreeMap<String, u32>,
+    /// The role groups that the node applies. Older builds announce none.
+    pub role_groups: Option<RoleGroups>,
     /// Set while the node's database is unconfirmed.
     pub unconfirmed: Option<Unconfirmed>,
     /// When the node signed this record; 0 if the record has no such time.

@@ -2,7 +2,8 @@
 //! unsafely, so its peers refuse its gossip and its tokens, and raise an alarm.
 
 use super::{
-    Capability, ClusterPolicies, Collection, McpServerMark, Member, NodeRecord, SectionName, StoredSection, View,
+    Capability, ClusterPolicies, Collection, McpServerMark, Member, NodeRecord, RoleGroups, SectionName,
+    StoredSection, View,
 };
 
 /// Each capability is required while its collection has a member.
@@ -17,7 +18,8 @@ const REQUIRED: &[(Capability, Collection)] = &[
 impl Collection {
     /// Whether a change to this collection may change the required capabilities.
     pub fn requires_capability(self) -> bool {
-        self == StoredSection::COLLECTION || REQUIRED.iter().any(|(_, collection)| *collection == self)
+        [StoredSection::COLLECTION, RoleGroups::COLLECTION].contains(&self)
+            || REQUIRED.iter().any(|(_, collection)| *collection == self)
     }
 }
 
@@ -31,6 +33,14 @@ impl View {
                 && self.ids(*collection, "").next().is_some()
         }) || self.ignores_kerberos(record)
             || self.ignores_realms(record)
+            || self.ignores_role_groups(record)
+    }
+
+    /// Whether an administrator has set the role groups, and a peer's build would apply its own options instead.
+    fn ignores_role_groups(&self, record: &NodeRecord) -> bool {
+        !record.capabilities.contains(&Capability::ROLE_GROUPS)
+            && record.node != self.identity.node
+            && self.stored_role_groups().any(|groups| groups.revision > 0)
     }
 
     /// Whether the cluster serves Keycloak realms, whose apps would receive the wrong issuer from a peer's build.

@@ -1,15 +1,157 @@
-//! The groups that confer roles.
+//! The groups that confer roles, which are the same on all members.
+//!
+//! Each node announces the groups that it applies. Once all members announce the same ones, they ignore their own
+//! options, and a joining node copies the groups. A cell is written only when a node's options differ from them, or an
+//! administrator changes them.
 
-use super::View;
+use minicbor::{Decode, Encode};
+
+use super::text::check_name;
+use super::{Capability, Collection, Member, NodeRecord, Sub, View};
+use crate::crdt::Cell;
+use crate::fault::Invalid;
+
+/// The default of the option `users.admin_group`.
+const DEFAULT_ADMIN_GROUP: &str = "admins";
+
+/// The cluster's role groups. Their cell has the ID [`RoleGroups::ID`].
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(map)]
+pub struct RoleGroups {
+    /// The key of the administrator group.
+    #[n(0)]
+    pub admin_group: String,
+    /// The key of the help desk group. Empty if there is none.
+    #[n(1)]
+    pub helper_group: String,
+    /// How often administrators have changed the groups. The highest number wins, so a node that stores the announced
+    /// groups never undoes a change.
+    #[n(2)]
+    pub revision: u32,
+}
+
+/// Why the role groups need an operator's attention.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RoleGroupConflict {
+    /// Members apply different groups, or different groups were stored concurrently.
+    Disagreement,
+    /// A member's build applies its own options instead of the stored groups.
+    OlderMember,
+    /// This node's options name other groups than the cluster's.
+    IgnoredOption,
+}
+
+impl RoleGroups {
+    /// The ID of the only cell of the collection.
+    pub const ID: &str = "cluster";
+
+    fn keys(&self) -> [&str; 2] {
+        [&self.admin_group, &self.helper_group]
+    }
+}
+
+impl Member for RoleGroups {
+    const COLLECTION: Collection = Collection(73);
+    const NAME: &'static str = "role_groups";
+
+    fn check(&self) -> Result<(), Invalid> {
+        check_name("admin_group", &self.admin_group)?;
+        if self.helper_group.is_empty() { Ok(()) } else { check_name("helper_group", &self.helper_group) }
+    }
+}
+
+fn announced(record: &NodeRecord) -> Option<[&str; 2]> {
+    record.role_groups.as_ref().map(RoleGroups::keys)
+}
+
+/// Whether a node's groups count toward an agreement. Those of a new or unconfirmed node do not: it copies its peers'.
+fn is_established(record: &NodeRecord) -> bool {
+    let is_new = record.role_groups.is_none() && record.capabilities.contains(&Capability::ROLE_GROUPS);
+    record.unconfirmed.is_none() && !is_new
+}
 
 impl View {
     /// The key of the group whose members are administrators.
     pub fn admin_group(&self) -> &str {
-        &self.config.admin_group
+        self.role_keys()[0]
     }
 
     /// The key of the group whose members form the help desk. Empty if there is none.
     pub fn helper_group(&self) -> &str {
-        &self.config.helper_group
+        self.role_keys()[1]
+    }
+
+    fn role_keys(&self) -> [&str; 2] {
+        let Some(stored) = self.stored_role_groups().map(RoleGroups::keys).min() else {
+            return self.agreed_role_keys().unwrap_or(self.configured_role_keys());
+        };
+        // After concurrent changes, one administrator group must remain so that the conflict can be resolved.
+        let is_unanimous = self.stored_role_groups().all(|other| other.helper_group == stored[1]);
+        [stored[0], if is_unanimous { stored[1] } else { "" }]
+    }
+
+    fn configured_role_keys(&self) -> [&str; 2] {
+        [&self.config.admin_group, &self.config.helper_group]
+    }
+
+    /// The groups that all established members announce, if these include a peer.
+    fn agreed_role_keys(&self) -> Option<[&str; 2]> {
+        let own = self.nodes.get(&self.identity.node).filter(|own| is_established(own));
+        let mut peers = self.established_peers().map(announced);
+        let keys = peers.next()??;
+        // The usual case needs no further lookups, because the result is the same with or without agreement.
+        let is_agreed = keys == self.configured_role_keys()
+            || peers.chain(own.map(|own| announced(own))).all(|other| other == Some(keys));
+        (is_agreed && self.supports(Capability::ROLE_GROUPS)).then_some(keys)
+    }
+
+    fn established_peers(&self) -> impl Iterator<Item = &NodeRecord> {
+        let records = self.pinned.keys().filter_map(|node| self.nodes.get(node));
+        records.map(|record| &**record).filter(|record| is_established(record))
+    }
+
+    /// The stored values with the highest revision. There are several after concurrent writes.
+    pub(crate) fn stored_role_groups(&self) -> impl Iterator<Item = &RoleGroups> {
+        let cell =
+            self.cell(RoleGroups::COLLECTION, RoleGroups::ID).filter(|_| self.supports(Capability::ROLE_GROUPS));
+        let all = move || cell.into_iter().flat_map(Cell::siblings).filter_map(|it| it.value.read::<RoleGroups>());
+        let revision = all().map(|groups| groups.revision).max();
+        all().filter(move |groups| Some(groups.revision) == revision)
+    }
+
+    /// The groups for this node's record. `None` if the node is new, or its options name no valid group.
+    pub(crate) fn role_groups_to_announce(&self) -> Option<RoleGroups> {
+        // An invited node starts without users, and must not announce its own options before it knows the cluster's.
+        let awaits_record = !self.pinned.is_empty() && !self.pinned.keys().any(|peer| self.nodes.contains_key(peer));
+        let is_new = self.config.users.is_empty()
+            && !self.nodes.get(&self.identity.node).is_some_and(|own| is_established(own))
+            && (awaits_record || self.ids(Sub::COLLECTION, "").next().is_none());
+        let [admin_group, helper_group] = self.role_keys().map(str::to_owned);
+        let groups = RoleGroups { admin_group, helper_group, revision: 0 };
+        (self.supports(Capability::ROLE_GROUPS) && !is_new && groups.check().is_ok()).then_some(groups)
+    }
+
+    /// The agreed groups, if this node would return to other ones should the agreement end.
+    pub(crate) fn role_groups_to_store(&self) -> Option<RoleGroups> {
+        let is_due = self.stored_role_groups().next().is_none() && self.role_keys() != self.configured_role_keys();
+        is_due.then(|| self.role_groups_to_announce())?
+    }
+
+    pub(crate) fn role_group_conflict(&self) -> Option<RoleGroupConflict> {
+        let (keys, [admin, helper]) = (self.role_keys(), self.configured_role_keys());
+        let is_stored = self.stored_role_groups().next().is_some();
+        let disagrees = match is_stored {
+            true => self.stored_role_groups().any(|other| other.keys() != keys),
+            false => self.established_peers().filter_map(announced).any(|other| other != keys),
+        };
+        if disagrees && self.supports(Capability::ROLE_GROUPS) {
+            return Some(RoleGroupConflict::Disagreement);
+        }
+        if is_stored && self.established_peers().any(|peer| !peer.capabilities.contains(&Capability::ROLE_GROUPS)) {
+            return Some(RoleGroupConflict::OlderMember);
+        }
+        // A node that joins has the default options, which express no intent.
+        let is_ignored = ![keys[0], DEFAULT_ADMIN_GROUP].contains(&admin) || ![keys[1], ""].contains(&helper);
+        is_ignored.then_some(RoleGroupConflict::IgnoredOption)
     }
 }

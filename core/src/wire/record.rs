@@ -9,7 +9,9 @@ use crate::codec::{Enc, Step, WireFault, decoded, encoded_in, fields, fixed, lis
 use crate::config::{MAX_ADDRESS_BYTES, MAX_ID_BYTES, MAX_LOCAL_SECTIONS, MAX_TOKEN_KEYS, MAX_WRAPPING_KEYS};
 use crate::crdt::{Incarnation, NodeId};
 use crate::crypto::{JwsAlgorithm, JwsPublicKey, Signature, SigningKey, VerifyingKey};
-use crate::state::{Capability, Collection, KeyStage, NodeRecord, PublishedKey, Unconfirmed, WrappingKeyId};
+use crate::state::{
+    Capability, Collection, KeyStage, NodeRecord, PublishedKey, RoleGroups, Unconfirmed, WrappingKeyId,
+};
 use crate::time::Wall;
 
 const TAG: &[u8] = b"symbolon/record/v1\0";
@@ -77,6 +79,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         obeys,
         capabilities,
         local_sections,
+        role_groups,
         unconfirmed,
         signed,
         raw: _,
@@ -93,6 +96,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
         !capabilities.is_empty(),
         unconfirmed.is_some(),
         !local_sections.is_empty(),
+        role_groups.is_some(),
         !ldap_url.is_empty(),
     ];
     e.map(9 + optional.into_iter().filter(|is_there| *is_there).count() as u64)?;
@@ -117,19 +121,29 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     if !link.is_empty() {
         e.u8(11)?.str(link)?;
     }
-    if !obeys.is_empty() {
-        e.u8(12)?.array(obeys.len() as u64)?;
-        obeys.iter().try_for_each(|collection| e.u8(collection.0)?.ok())?;
-    }
-    if !capabilities.is_empty() {
-        e.u8(13)?.array(capabilities.len() as u64)?;
-        capabilities.iter().try_for_each(|capability| e.u8(capability.0)?.ok())?;
-    }
+    write_numbers(e, 12, obeys.iter().map(|collection| collection.0))?;
+    write_numbers(e, 13, capabilities.iter().map(|capability| capability.0))?;
     if let Some(mark) = unconfirmed {
         e.u8(14)?.u8(mark_number(*mark))?;
     }
     write_local_sections(e, local_sections)?;
+    if let Some(groups) = role_groups {
+        e.u8(73)?.array(2)?.str(&groups.admin_group)?.str(&groups.helper_group)?;
+    }
     if ldap_url.is_empty() { Ok(()) } else { e.u8(78)?.str(ldap_url)?.ok() }
+}
+
+fn write_numbers(e: &mut Enc<'_>, key: u8, mut numbers: impl ExactSizeIterator<Item = u8>) -> Step {
+    if numbers.len() > 0 {
+        e.u8(key)?.array(numbers.len() as u64)?;
+    }
+    numbers.try_for_each(|number| e.u8(number)?.ok())
+}
+
+fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
+    tuple(d, 2)?;
+    let admin_group = text(d, MAX_ID_BYTES)?.to_owned();
+    Ok(RoleGroups { admin_group, helper_group: text(d, MAX_ID_BYTES)?.to_owned(), revision: 0 })
 }
 
 fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> Step {
@@ -195,7 +209,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
     let [mut name, mut address, mut link, mut ldap_url] = [(); 4].map(|()| Arc::<str>::from(""));
     let (mut token_keys, mut further, mut wrapping, mut signed) = (Vec::new(), Vec::new(), Vec::new(), Wall(0));
     let (mut obeys, mut capabilities, mut unconfirmed) = (Vec::new(), Vec::new(), None);
-    let mut local_sections = Vec::new();
+    let (mut local_sections, mut role_groups) = (Vec::new(), None);
     fields(d, |key, d| {
         match key {
             0 => node = Some(NodeId(fixed(d)?)),
@@ -214,6 +228,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
             13 => capabilities = list(d, MAX_CAPABILITIES, |d| Ok(Capability(d.u8()?)))?,
             14 => unconfirmed = Some(read_mark(d)?),
             60 => local_sections = list(d, MAX_LOCAL_SECTIONS, read_local_section)?,
+            73 => role_groups = Some(read_role_groups(d)?),
             78 => ldap_url = text(d, MAX_ID_BYTES)?.into(),
             _ => return Ok(false),
         }
@@ -236,6 +251,7 @@ fn read(d: &mut Decoder<'_>) -> Result<NodeRecord, WireFault> {
         obeys: obeys.into_iter().collect(),
         capabilities: capabilities.into_iter().collect(),
         local_sections: local_sections.into_iter().collect(),
+        role_groups,
         unconfirmed,
         signed,
         raw: [].into(),

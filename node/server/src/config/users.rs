@@ -36,7 +36,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         key: "users.admin_group",
         kind: OptionKind::Text,
         default: Some("admins"),
-        meaning: "Members of this group are administrators.",
+        meaning: "Members of this group are administrators. \
+                  This is the initial value: in a cluster, change it with `symbolon group roles`.",
         set: |s, v| filled(v.text()).map(|text| s.admin_group = text),
     },
     Opt {
@@ -45,7 +46,8 @@ pub(super) const OPTIONS: &[Opt] = &[
         default: Some(""),
         meaning: "Members of this group have the help desk role. They can view users, create invitation and \
                   password reset links, and revoke app passwords, in the console or with the CLI. They cannot make \
-                  other changes, or act on administrators or other help desk members. If empty, the role is disabled.",
+                  other changes, or act on administrators or other help desk members. If empty, the role is disabled. \
+                  This is the initial value: in a cluster, change it with `symbolon group roles`.",
         set: |s, v| {
             s.helper_group = v.text();
             Ok(())

@@ -269,7 +269,7 @@ async fn ask_itself(address: &str, is_behind: bool) -> Report {
 }
 
 /// The reasons and alarms whose descriptions are printed, because they name a cause or a remedy.
-const EXPLAINED: [&str; 7] = [
+const EXPLAINED: [&str; 8] = [
     "store",
     "unconfirmed",
     "long_absence",
@@ -277,6 +277,7 @@ const EXPLAINED: [&str; 7] = [
     "no_signing_key",
     "clock_disagreement",
     "changes_missing",
+    "role_groups",
 ];
 
 /// Summarizes a node's readiness response.

@@ -52,6 +52,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<Ownership>,
     same::<AppliedMark>,
     same::<Exposure>,
+    same::<RoleGroups>,
     same::<AppLogo>,
     same::<ApiToken>,
     same::<UserInvitation>,
@@ -161,6 +162,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
         of(&AppliedMark {}),
         of(&Exposure::default()),
+        of(&RoleGroups { admin_group: "admins".into(), helper_group: "crew".into(), revision: 1 }),
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
         of(&UserInvitation {

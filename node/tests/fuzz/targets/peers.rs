@@ -222,6 +222,7 @@ fn signed_record() -> NodeRecord {
         obeys: RESTRICTIONS.into(),
         capabilities: symbolon_core::state::Capability::ALL.iter().copied().collect(),
         local_sections: Default::default(),
+        role_groups: None,
         ldap_url: Default::default(),
         unconfirmed: Some(symbolon_core::state::Unconfirmed::Restored),
         signed: Wall(8),

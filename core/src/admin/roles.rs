@@ -1,0 +1,78 @@
+//! Changes the cluster's role groups.
+
+use serde_json::json;
+
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::state::{Capability, Group, Membership, RoleGroups, View};
+
+/// Sets the groups that confer roles on all nodes. An omitted group keeps the value that this node applies.
+#[derive(Debug)]
+pub struct SetRoleGroups {
+    /// The administrator group.
+    pub admin_group: Option<String>,
+    /// The help desk group. An empty name disables the role.
+    pub helper_group: Option<String>,
+}
+
+impl SetRoleGroups {
+    fn keys<'a>(&'a self, state: &'a View) -> [&'a str; 2] {
+        [(&self.admin_group, state.admin_group()), (&self.helper_group, state.helper_group())]
+            .map(|(name, current)| name.as_deref().map_or(current, |name| state.group_key(name)))
+    }
+}
+
+impl Decision for SetRoleGroups {
+    type Value = ();
+    type Fault = Refusal;
+
+    const NAME: &'static str = "set_role_groups";
+
+    fn details(&self, before: &View) -> Details {
+        let fields = ["admin_group", "helper_group"].into_iter().zip(self.keys(before));
+        fields.map(|(field, key)| (field.to_owned(), json!(key))).collect()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided {
+        let (state, [admin, helper]) = (on.state, self.keys(on.state));
+        let revision = state.stored_role_groups().next().map(|stored| stored.revision);
+        let is_same = |stored: &RoleGroups| stored.admin_group == admin && stored.helper_group == helper;
+        if revision.is_some() && state.stored_role_groups().all(is_same) {
+            return Ok(((), Vec::new()));
+        }
+        let nodes = Vec::from_iter(state.members_without(Capability::ROLE_GROUPS)).join(", ");
+        if !nodes.is_empty() && revision.unwrap_or_default() == 0 {
+            let problem = format!(
+                "these nodes run a version without cluster-wide role groups: {nodes}. Upgrade them first, or expel \
+                 those that no longer exist"
+            );
+            return Err(Refusal::invalid("nodes", problem).into());
+        }
+        check(state, admin, helper)?;
+        let revision = revision.unwrap_or_default().saturating_add(1);
+        let groups = RoleGroups { admin_group: admin.to_owned(), helper_group: helper.to_owned(), revision };
+        Ok(((), vec![Change::put(RoleGroups::ID, &groups)?]))
+    }
+}
+
+fn check(state: &View, admin: &str, helper: &str) -> Result<(), Refusal> {
+    let is_missing =
+        |group: &&str| !group.is_empty() && !state.confers_role(group) && state.get::<Group>(group).is_none();
+    if let Some(group) = [admin, helper].into_iter().find(is_missing) {
+        return Err(Refusal::not_found("group", group));
+    }
+    let administers = |(user, _): (&str, &str)| {
+        state.is_member(user, admin)
+            && !state.withholds_role(user, admin)
+            && state.user(user).is_some_and(|user| !user.is_disabled)
+    };
+    if admin != state.admin_group() && !state.memberships_in(&[admin]).filter_map(Membership::parse).any(administers)
+    {
+        let problem = "no member of this group could act as an administrator: add an enabled user first";
+        return Err(Refusal::invalid("admin_group", problem));
+    }
+    let hbac = state.directory().and_then(|directory| directory.hbac_group()).map(|group| state.group_key(group));
+    if admin == helper || hbac.is_some_and(|hbac| hbac == admin || hbac == helper) {
+        return Err(Refusal::invalid("group", "use different groups for administrators, the help desk and HBAC"));
+    }
+    Ok(())
+}

@@ -1,0 +1,18 @@
+//! Announces and stores the role groups that this node applies.
+
+use super::Replica;
+use crate::ask::Change;
+use crate::state::RoleGroups;
+
+impl Replica {
+    pub(super) fn maintain_role_groups(&mut self) {
+        let view = self.journal.head();
+        let due = view.role_groups_to_store().filter(|_| view.is_caught_up && view.unconfirmed().is_none());
+        if self.journal.own_record().is_some_and(|own| own.role_groups != view.role_groups_to_announce()) {
+            self.journal.rewrite_record(0);
+        }
+        if let Some(change) = due.and_then(|groups| Change::put(RoleGroups::ID, &groups).ok()) {
+            self.change(change, &mut Default::default());
+        }
+    }
+}

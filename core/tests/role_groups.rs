@@ -1,0 +1,104 @@
+//! All members apply the same role groups: adoption, joining, changes and conflicts.
+
+use serde_json::json;
+use symbolon_core::admin::{EditGroup, SetMembership, SetRoleGroups};
+use symbolon_core::config::Config;
+use symbolon_core::state::{Capability, RoleGroups};
+use symbolon_core::testkit::USER;
+
+use crate::common::cluster::Cluster;
+
+fn configure(cluster: &mut Cluster, place: usize, edit: impl FnOnce(&mut Config)) {
+    let mut config = Config::clone(&cluster.nodes[place].config);
+    edit(&mut config);
+    cluster.nodes[place].config = config.into();
+    cluster.reboot(place);
+    cluster.run_ms(20_000);
+}
+
+fn helpers(cluster: &Cluster) -> Vec<&str> {
+    cluster.nodes.iter().map(|node| node.view.helper_group()).collect()
+}
+
+fn set_helpers(cluster: &mut Cluster, place: usize, group: &str) -> bool {
+    cluster.ask(place, EditGroup { name: group.into(), fields: json!({}) }).expect("a valid group");
+    let answer = cluster.ask(place, SetRoleGroups { admin_group: None, helper_group: Some(group.into()) });
+    cluster.run_ms(20_000);
+    answer.is_ok()
+}
+
+fn pair() -> Cluster {
+    let mut cluster = Cluster::of(2);
+    cluster.run_ms(20_000);
+    cluster
+}
+
+#[test]
+fn option_that_differs_from_the_agreed_groups_is_ignored_with_an_alarm() {
+    let mut cluster = pair();
+    assert!(cluster.nodes[0].view.get::<RoleGroups>(RoleGroups::ID).is_none());
+    configure(&mut cluster, 1, |config| config.helper_group = "staff".into());
+    assert_eq!(helpers(&cluster), ["helpdesk"; 2]);
+    assert_eq!((cluster.alarms(0), cluster.alarms(1)), (vec![], vec!["role_groups"]));
+    assert!(cluster.nodes[0].view.get::<RoleGroups>(RoleGroups::ID).is_some());
+}
+
+#[test]
+fn members_that_never_agreed_keep_their_own_groups_until_options_or_a_command_align_them() {
+    for by_command in [false, true] {
+        let mut cluster = Cluster::strangers(2);
+        configure(&mut cluster, 1, |config| config.helper_group.clear());
+        cluster.seed_all();
+        cluster.run_ms(20_000);
+        assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec!["helpdesk", ""], vec!["role_groups"]));
+        match by_command {
+            true => assert!(set_helpers(&mut cluster, 0, "helpdesk")),
+            false => configure(&mut cluster, 1, |config| config.helper_group = "helpdesk".into()),
+        }
+        assert_eq!((helpers(&cluster), cluster.alarms(0), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![], vec![]));
+    }
+}
+
+#[test]
+fn concurrent_changes_disable_the_help_desk_until_the_next_change() {
+    let mut cluster = pair();
+    cluster.split(0, 1, true);
+    assert!(set_helpers(&mut cluster, 0, "one") && set_helpers(&mut cluster, 1, "two"));
+    cluster.split(0, 1, false);
+    cluster.run_ms(60_000);
+    assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec![""; 2], vec!["role_groups"]));
+    assert!(set_helpers(&mut cluster, 0, "helpdesk"));
+    assert_eq!((helpers(&cluster), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![]));
+}
+
+#[test]
+fn change_requires_an_administrator_and_current_builds() {
+    let mut cluster = pair();
+    let change = || SetRoleGroups { admin_group: Some("owners".into()), helper_group: None };
+    let downgrade = |config: &mut Config| config.without.capabilities = [Capability::ROLE_GROUPS.0].into();
+    cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+    assert!(cluster.ask(0, change()).is_err() && !set_helpers(&mut cluster, 0, "admins"));
+    cluster.ask(0, SetMembership { user: USER.into(), group: "owners".into(), belongs: true }).expect("a user");
+    configure(&mut cluster, 1, downgrade);
+    assert!(cluster.ask(0, change()).is_err() && cluster.alarms(0).is_empty());
+    configure(&mut cluster, 1, |config| config.without.capabilities.clear());
+    cluster.ask(0, change()).expect("all members apply it");
+    cluster.run_ms(2_000);
+    assert_eq!(cluster.nodes[1].view.admin_group(), "owners");
+    configure(&mut cluster, 1, downgrade);
+    assert!(cluster.alarms(0).contains(&"outdated_node"));
+}
+
+#[test]
+fn new_node_copies_the_groups_and_keeps_them_without_its_peer() {
+    let mut cluster = Cluster::strangers(2);
+    cluster.kill(1);
+    cluster.lose_disk(1);
+    configure(&mut cluster, 1, |config| (config.users, config.helper_group) = Default::default());
+    cluster.seed_all();
+    cluster.run_ms(20_000);
+    assert_eq!((helpers(&cluster), cluster.alarms(0), cluster.alarms(1)), (vec!["helpdesk"; 2], vec![], vec![]));
+    cluster.kill(0);
+    configure(&mut cluster, 1, |_| {});
+    assert_eq!(cluster.nodes[1].view.helper_group(), "helpdesk");
+}
