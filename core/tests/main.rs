@@ -124,6 +124,7 @@ mod replica_recovery;
 mod replica_restored;
 mod replica_wire;
 mod revocation;
+mod role_groups;
 mod saml;
 mod settings;
 

@@ -111,6 +111,7 @@ fn affects_role(state: &View, cell: &CellId, value: Option<&Value>) -> bool {
     let id = &*cell.id;
     match cell.collection {
         Membership::COLLECTION => Membership::parse(id).is_some_and(|(_, group)| state.confers_role(group)),
+        crate::state::RoleGroups::COLLECTION => true,
         Group::COLLECTION => state.confers_role(id),
         // Any token with the admin role may lock out a compromised account.
         status::USERS => state.has_role(id) && value != Some(&status::denied()),

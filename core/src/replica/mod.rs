@@ -32,6 +32,7 @@ mod recovery;
 mod release;
 mod restored_members;
 mod revoke;
+mod roles;
 mod roster;
 mod stats;
 mod token_keys;

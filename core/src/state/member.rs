@@ -68,6 +68,7 @@ pub const TABLE: &[Kind] = &[
     held::<FilePolicyStart>(CommitE7f74b7),
     held::<Membership>(Commit12eaf8d),
     held::<Group>(Commit12eaf8d),
+    held::<super::RoleGroups>(Current),
     held::<Origin>(Commit12eaf8d),
     held::<super::ImportMarker>(CommitE7f74b7),
     held::<ApiToken>(CommitE7f74b7),

@@ -130,6 +130,8 @@ pub use proxy_target::{ProxyOrigin, is_public_path};
 pub use read::{TokenKey, User};
 pub use recovery::Unconfirmed;
 pub use replay_cache::{ReplayCache, Seen};
+pub(crate) use roles::RoleGroupConflict;
+pub use roles::RoleGroups;
 pub use roster::{Roster, Statement, StatementKind};
 pub use rotation::{Rotation, TAG_BYTES};
 pub use saml::{AppCertificates, SAML_EXPIRY_WARNING, SamlCertificate};

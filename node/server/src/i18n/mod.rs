@@ -236,7 +236,7 @@ texts! {
     enrolment: Enrolment {
         title, lead(user), needs_link, add_passkey, link_lead(user), required, sign_in_with_passkey, why_required,
         why_needs_link, create_link, create_link_for(name), create_link_lead, create_link_end, audit_done(person),
-        audit_refused(person), audit_policies, audit_policies_refused
+        audit_refused(person), audit_policies, audit_policies_refused, audit_roles, audit_roles_refused
     }
     recovery_codes: RecoveryCodes {
         title, headline, lead, copy, copied, saved

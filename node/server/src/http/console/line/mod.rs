@@ -222,6 +222,7 @@ impl Teller<'_> {
                 let told = if what == "revoke" { done.left_directory(&who) } else { done.directory_synced(&who) };
                 [told, not.person_changed(&who)]
             }
+            "set_role_groups" => [self.text.enrolment.audit_roles(), self.text.enrolment.audit_roles_refused()],
             "set_policies" => [self.text.enrolment.audit_policies(), self.text.enrolment.audit_policies_refused()],
             "make_link" => {
                 let who = person(subject.split_once(' ')?.1);
