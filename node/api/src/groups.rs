@@ -27,3 +27,15 @@ impl Listed for GroupResponse {
         &self.name
     }
 }
+
+/// The groups that confer roles. In a request, an omitted group keeps its value.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoleGroupNames {
+    /// The group whose members are administrators.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admin_group: Option<String>,
+    /// The group whose members form the help desk. Empty if the role is disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helper_group: Option<String>,
+}

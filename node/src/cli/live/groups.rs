@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use symbolon_api::groups::GroupResponse;
+use symbolon_api::groups::{GroupResponse, RoleGroupNames};
 use symbolon_api::users::UserResponse;
 use symbolon_core::state::{Group, schema_of};
 
@@ -62,6 +62,17 @@ pub(in crate::cli) enum GroupCommand {
     /// Remove users from a group.
     #[command(name = "remove-member", alias = "leave")]
     Leave(MemberArgs),
+    /// Show or change the groups that confer roles on all nodes.
+    Roles {
+        /// The group whose members are administrators.
+        #[arg(long, value_name = "GROUP")]
+        admin_group: Option<String>,
+        /// The group whose members form the help desk. An empty name disables the role.
+        #[arg(long, value_name = "GROUP")]
+        helper_group: Option<String>,
+        #[command(flatten)]
+        wait: WaitArgs,
+    },
     /// Delete a group, and list the apps whose access rules still name it.
     Delete {
         /// The group name.
@@ -123,6 +134,15 @@ impl GroupCommand {
             }
             GroupCommand::Join(args) => args.run(node, true).await,
             GroupCommand::Leave(args) => args.run(node, false).await,
+            GroupCommand::Roles { admin_group, helper_group, wait } => {
+                let path = "/api/admin/role-groups";
+                let current = node.ask_new_route(("GET", path), None).await?;
+                if admin_group.is_none() && helper_group.is_none() {
+                    return if node.json { show::json(&current.json) } else { show::fields(&current.json) };
+                }
+                let body = json!(RoleGroupNames { admin_group, helper_group });
+                change(node, ("PUT", path), Some(&body), &wait, "saved the role groups").await.map(drop)
+            }
             GroupCommand::Delete { name, wait } => {
                 let done = format!("deleted group {name}");
                 change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
