@@ -53,6 +53,8 @@ const EXEMPT: &[(&str, &str)] = &[
     ("route /ui/account/upstreams/remove POST", "not covered: unlinking a provider on the account page"),
     ("route /api/admin/saml-certificates/{id}/compromised PUT", "not covered: compromised SAML certificates"),
     ("collection saml_certificate_statuses", "not covered: compromised SAML certificates"),
+    ("route /api/admin/role-groups PUT", "not covered: changing the role groups"),
+    ("collection role_groups", "not covered: changing the role groups"),
     ("collection file_policy_starts", "simulated nodes have no policy in their own configuration"),
 ];
 

@@ -68,8 +68,8 @@ const ROLES: [Role; 20] = [
 ];
 
 /// The paths below `/api/admin/`, by prefix, at which an API token needs a grant for any change.
-const NEED_A_GRANT: [&str; 6] =
-    ["members/", "nodes/", "settings", "keys/cluster", "keys/wrapping", "trusted_issuers/"];
+const NEED_A_GRANT: [&str; 7] =
+    ["members/", "nodes/", "settings", "keys/cluster", "keys/wrapping", "trusted_issuers/", "role-groups"];
 /// The paths below `/api/admin/` at which no API token can make a change.
 const CLOSED_TO_TOKENS: [&str; 5] =
     ["tokens", "tokens/{unknown}/owner", "database/accept", "database/resume", "members/found"];

@@ -283,6 +283,8 @@ const ADMIN_API: &[Row] = &[
     ("POST", "/api/admin/invitations", FreshAdmin, "{}"),
     ("GET", "/api/admin/invitations/{unknown}", Admin, ""),
     ("DELETE", "/api/admin/invitations/{unknown}", FreshAdmin, ""),
+    ("GET", "/api/admin/role-groups", Admin, ""),
+    ("PUT", "/api/admin/role-groups", FreshAdmin, r#"{"admin_group": "no-such-group"}"#),
     ("GET", "/api/admin/groups", Admin, ""),
     ("GET", "/api/admin/groups/{group}", Admin, ""),
     ("PUT", "/api/admin/groups/{group}/name", FreshAdmin, r#"{"name": "intruders"}"#),

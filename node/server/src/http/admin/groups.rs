@@ -5,14 +5,14 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value};
-use symbolon_api::groups::GroupResponse;
-use symbolon_core::admin::{DeleteGroup, EditGroup};
+use symbolon_api::groups::{GroupResponse, RoleGroupNames};
+use symbolon_core::admin::{DeleteGroup, EditGroup, SetRoleGroups};
 use symbolon_core::state::{Client, Group, Member as _, Namespace, Profile, View};
 
 use super::names::{aliases, current_name, group_key};
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::{Admin, change, not_found, receipt_alone, users, with_receipt};
+use super::{Admin, change, done, not_found, receipt_alone, users, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
 use crate::http::middleware::routing::{Routes, get};
@@ -35,6 +35,22 @@ pub(super) fn routes() -> Routes {
         .route("/api/admin/groups", get(list))
         .route("/api/admin/groups/{name}", get(show).put(edit).patch(edit).delete(delete))
         .route("/api/admin/groups/{name}/members", get(list_members))
+        .route("/api/admin/role-groups", get(show_roles).put(set_roles))
+}
+
+async fn show_roles(State(app): State<Arc<App>>, _: Admin) -> Response {
+    let view = app.handle.view();
+    let [admin_group, helper_group] = [view.admin_group(), view.helper_group()].map(|key| Some(key.to_owned()));
+    to_json(RoleGroupNames { admin_group, helper_group }).into_response()
+}
+
+async fn set_roles(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    Json(RoleGroupNames { admin_group, helper_group }): Json<RoleGroupNames>,
+) -> Result<Response, ApiError> {
+    done(&app, admin, SetRoleGroups { admin_group, helper_group }, &wait.or_soon()).await
 }
 
 fn render(view: &View, name: &str, group: &Group) -> GroupResponse {

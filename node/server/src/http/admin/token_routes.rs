@@ -90,6 +90,7 @@ const ROUTES: &[(&str, Permission, Need)] = &[
     ("members/statements", Never, Always(&[NODES])),
     ("database/accept", Never, NO_TOKEN),
     ("database/resume", Never, NO_TOKEN),
+    ("role-groups", Read, Always(&[ADMINISTRATORS])),
     ("status", Read, NO_TOKEN),
     ("audit", Read, NO_TOKEN),
     ("directory/recheck", Never, Always(&[Change])),

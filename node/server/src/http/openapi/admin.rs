@@ -6,6 +6,7 @@ use symbolon_api::audit::AuditLog;
 use symbolon_api::auth::{Credentials, CurrentSession};
 use symbolon_api::clients::{AppConnection, ClientSecret, CreatedClient};
 use symbolon_api::directory::{RecheckBody, RecheckResult};
+use symbolon_api::groups::RoleGroupNames;
 use symbolon_api::invitations::{CreatedInvitation, InvitationBody, InvitationResponse};
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
 use symbolon_api::mail::{TestMailBody, TestMailResult};
@@ -244,6 +245,11 @@ fn users() -> Vec<Operation> {
         .gives(201, link.clone()),
         changes(put(member, "Adds a user to a group.")),
         changes(delete(member, "Removes a user from a group.")),
+        get("/api/admin/role-groups", "Returns the groups that confer roles.")
+            .by(Admin)
+            .gives(200, response::<RoleGroupNames>()),
+        changes(put("/api/admin/role-groups", "Changes the groups that confer roles on all nodes."))
+            .json(request::<RoleGroupNames>(), json!({ "helper_group": "helpdesk" })),
     ]
 }
 
