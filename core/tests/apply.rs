@@ -424,3 +424,33 @@ fn step_that_differs_from_the_plan_writes_nothing() {
     let Outcome::Done { answer: Err(Refusal::Invalid(invalid)), changes } = world.decide(&planned) else { panic!() };
     assert!(invalid.field == ApplySteps::OUTDATED && changes.is_empty());
 }
+
+#[test]
+fn protective_changes_stay_until_the_files_edit_the_same_field() {
+    let files = |email: &str, length: u32, uris: &[&str]| {
+        json!({ "user/eva": { "email": email, "email_verified": true },
+"settings/policies": { "min_password_length": length },
+"app/shop": { "for": "everyone", "redirect_uris": uris } })
+    };
+    let state = |World { view, .. }: &World| {
+        json!([
+            view.user("eva").unwrap().profile.email,
+            view.policies().min_password_length,
+            view.get::<Client>("shop").unwrap().redirect_uris
+        ])
+    };
+    let ([a, b, c], mut world) = (["https://a.example/", "https://b.example/", "https://c.example/"], applied());
+    apply(&mut world, &files("old@example.org", 13, &[a, b]), "other");
+    make(
+        &mut world,
+        &EditUser { name: "eva".into(), profile: json!({ "email": "new@example.org" }), password: None },
+    );
+    make(&mut world, &SetPolicies { values: json!({ "min_password_length": 20 }), replaces: false, author: None });
+    make(&mut world, &EditClient { id: "shop".into(), profile: json!({ "redirect_uris": [b, c] }) });
+    assert!(apply(&mut world, &files("old@example.org", 13, &[a, b]), "other").contains(&"field_changed"));
+    assert_eq!(state(&world), json!(["new@example.org", 20, [b]]));
+    for (flags, uris) in [("other", &[b, c][..]), ("other overwrite", &[a, b, c])] {
+        apply(&mut world, &files("third@example.org", 14, &[a, b, c]), flags);
+        assert_eq!(state(&world), json!(["third@example.org", 14, uris]));
+    }
+}

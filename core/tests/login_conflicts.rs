@@ -114,8 +114,9 @@ fn address_that_returns_with_a_concurrent_edit_is_unverified_until_it_is_verifie
     for (next, verifies) in [(json!({ "locale": "de" }), false), (json!({ "email_verified": true }), true)] {
         let mut cluster = cluster();
         let corrected = json!({ "email": "eva@example.org", "email_verified": true });
-        let nickname = |cluster: &mut Cluster| edit(cluster, 1, json!({ "nickname": "Evi" }), None);
-        partitioned(&mut cluster, |cluster| edit(cluster, 0, corrected, None), nickname);
+        let verify =
+            |cluster: &mut Cluster| [false, true].map(|it| edit(cluster, 1, json!({ "email_verified": it }), None));
+        partitioned(&mut cluster, |cluster| edit(cluster, 0, corrected, None), verify);
         assert_eq!(cluster.nodes[1].view.user("eva").expect("she exists").profile.email_verified, Some(false));
         assert!(!is_verified(&mut cluster));
         edit(&mut cluster, 0, next, None);

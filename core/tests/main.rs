@@ -25,6 +25,7 @@ mod crdt_laws;
 mod crdt_mutants;
 mod crdt_store;
 mod crdt_vector;
+mod credential_exposure;
 mod crypto_keys;
 mod envelope_frames;
 mod envelope_packet;
@@ -125,6 +126,7 @@ mod replica_recovery;
 mod replica_restored;
 mod replica_wire;
 mod revocation;
+mod role_groups;
 mod saml;
 mod settings;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
+use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate, SetMembership};
 use symbolon_core::ask::{Refusal, at_once};
 use symbolon_core::config::{Config, MAX_LOCAL_SECTIONS, Upstream, Without};
 use symbolon_core::login::{LogInFromUpstream, LoggedIn, OpenSession, UpstreamFault, Vouched};
@@ -107,7 +107,7 @@ fn provider_works_on_every_node_and_after_a_restart_and_is_encrypted_on_disk() {
 }
 
 #[test]
-fn concurrent_values_combine_to_the_stricter_result_in_either_order() {
+fn concurrently_created_values_combine_to_the_stricter_result_in_either_order() {
     let cases = [
         (json!({ "trust_email": true }), json!({ "new_users": false }), json!({ "new_users": false })),
         (json!({ "pkce": false }), json!({ "require_nonce": false }), json!({})),
@@ -125,7 +125,8 @@ fn concurrent_values_combine_to_the_stricter_result_in_either_order() {
     ];
     for (one, other, expected) in cases {
         for (first, second) in [(&one, &other), (&other, &one)] {
-            let mut cluster = with_provider();
+            let mut cluster = Cluster::of(2);
+            cluster.run_ms(5_000);
             cluster.split(0, 1, true);
             save(&mut cluster, 0, provider(first.clone()));
             save(&mut cluster, 1, provider(second.clone()));
@@ -138,6 +139,21 @@ fn concurrent_values_combine_to_the_stricter_result_in_either_order() {
             assert!(!cluster.nodes[0].view.section(&work()).expect("it applies").is_contested);
         }
     }
+}
+
+#[test]
+fn provider_removes_members_after_concurrent_removals_of_all_mappings() {
+    let mut cluster = with_provider();
+    save(&mut cluster, 0, provider(json!({ "groups": ["it = admins", "ops = admins"] })));
+    sign_in(&mut cluster, 0, "bob").unwrap();
+    cluster.ask(0, SetMembership { user: "bob".into(), group: "admins".into(), belongs: true }).unwrap();
+    cluster.run_ms(5_000);
+    cluster.split(0, 1, true);
+    save(&mut cluster, 0, provider(json!({ "groups": ["it = admins"] })));
+    save(&mut cluster, 1, provider(json!({ "groups": ["ops = admins"] })));
+    heal(&mut cluster);
+    sign_in(&mut cluster, 0, "bob").unwrap();
+    assert!(offered(&cluster, 0)[0].groups.is_empty() && !cluster.nodes[0].view.is_admin("bob"));
 }
 
 #[test]
@@ -341,4 +357,31 @@ fn record_announces_a_bounded_number_of_overridden_sections() {
     cluster.run_ms(5_000);
     let announced = cluster.nodes[0].view.nodes.values().map(|record| record.local_sections.len());
     assert_eq!(announced.max(), Some(MAX_LOCAL_SECTIONS));
+}
+
+#[test]
+fn another_source_of_user_ids_requires_confirmation_once_a_provider_has_users() {
+    let url = "https://other.example";
+    for values in
+        [json!({ "claims": ["sub = number"] }), json!({ "token_endpoint": url }), json!({ "userinfo_endpoint": url })]
+    {
+        let mut cluster = with_provider();
+        let mut changed = provider(values);
+        cluster.ask(0, request(&cluster, 0, work(), changed.clone())).expect("there are no users yet");
+        sign_in(&mut cluster, 0, "eva").expect("a new user");
+        let claims = [changed.list("claims"), &["name = login".to_owned()]].concat();
+        changed.values.insert("claims".into(), SettingValue::List(claims));
+        cluster.ask(0, request(&cluster, 0, work(), changed.clone())).expect("other claims identify no user");
+        for is_removed in [false, true] {
+            if is_removed {
+                remove(&mut cluster, 0, work());
+            }
+            for name in [work(), SectionName::Upstream("copy".into())] {
+                let request = request(&cluster, 0, name, provider(json!({})));
+                assert_eq!(refused(&mut cluster, request), SaveSettings::UNCONFIRMED);
+            }
+        }
+        cluster.ask(0, request(&cluster, 0, work(), changed)).expect("the provider is restored unchanged");
+        save(&mut cluster, 0, provider(json!({})));
+    }
 }

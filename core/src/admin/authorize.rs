@@ -8,6 +8,7 @@ use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
 use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, UserDenial, Work};
 use crate::login::Session;
+use crate::login::exposure::Channel;
 use crate::mutants::{self, Mutant};
 use crate::state::{CellId, Guard, Kind, Permission, Rejection, TokenDenial, TokenGrant, TokenRole, View, WriteKind};
 use crate::time::Wall;
@@ -166,7 +167,8 @@ where
         let verdict = match &mut outcome {
             Outcome::Done { answer, changes } => authorize(&principal, on, changes)
                 .and_then(|()| self.1.answer_permission(on.state).filter(|_| answer.is_ok()).map_or(Ok(()), require))
-                .and_then(|()| record_inviter(on, &principal.actor(), changes)),
+                .and_then(|()| record_inviter(on, &principal.actor(), changes))
+                .map(|()| Channel::of_actor(on.state, &principal.actor()).record(on.state, changes)),
             Outcome::Work(Work::Settle(changes)) => authorize(&principal, on, changes),
             // Setting the current password changes nothing, so the response would confirm a guessed password.
             Outcome::Work(Work::VerifyPassword { .. }) if on.state.has_role(&self.subject()) => {

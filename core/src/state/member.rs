@@ -101,6 +101,8 @@ pub const TABLE: &[Kind] = &[
     held::<SharedSecrets>(Commit12eaf8d, Ordinary),
     held::<AppRule>(Commit12eaf8d, Ordinary),
     held::<AppDenial>(Commit12eaf8d, Ordinary),
+    held::<super::Exposure>(Release::Current, Account),
+    held::<super::RoleGroups>(Release::Current, Administrators),
 ];
 
 /// A collection by its number on the wire and on disk. A number is never given to a second collection.

@@ -22,6 +22,7 @@ mod early_cutoff;
 mod email_change;
 mod entry;
 mod exchange;
+mod exposure;
 mod factor;
 mod factor_resets;
 mod factor_usability;
@@ -98,6 +99,7 @@ pub use cutoff::{KnownCutoffs, Subject};
 pub use email_change::{EmailChange, ProfileSource};
 pub use entry::{EntryId, EntryKind, EntryValue, MAX_ENTRY_BYTES, MAX_UNKNOWN_VALUES, Names};
 pub use exchange::ExchangeRule;
+pub use exposure::Exposure;
 pub use factor::{
     AUTHENTICATOR_SECRET_BYTES, Authenticator, MAX_PASSKEYS, MAX_RECOVERY_CODES, Passkey, RecoveryCodes,
 };
@@ -133,6 +135,8 @@ pub use proxy_target::{ProxyOrigin, is_public_path};
 pub use read::{TokenKey, User};
 pub use recovery::Unconfirmed;
 pub use replay_cache::{ReplayCache, Seen};
+pub(crate) use roles::RoleGroupConflict;
+pub use roles::RoleGroups;
 pub use roster::{Roster, Statement, StatementKind};
 pub use rotation::{Rotation, TAG_BYTES};
 pub use saml::{AppCertificates, SAML_EXPIRY_WARNING, SamlCertificate};

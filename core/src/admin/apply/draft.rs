@@ -13,7 +13,8 @@ use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    AppDenial, AppRule, AppliedMark, Collection, Editable, Member, Ownership, View, keep_protective_changes, status,
+    AppDenial, AppRule, AppliedMark, Collection, Editable, Exposure, Member, Ownership, View,
+    keep_protective_changes, status,
 };
 
 /// The collections in which it matters whether a configuration or an administrator wrote a restriction.
@@ -48,7 +49,9 @@ impl Draft<'_> {
     }
 
     pub fn decide(&mut self, decision: &impl Decision<Fault = Refusal>) -> Drafted {
-        let (_, changes) = decision.judge(&self.context())?;
+        let (_, mut changes) = decision.judge(&self.context())?;
+        // Only a promotion by hand accepts credentials that a lesser role could have chosen.
+        changes.retain(|change| !matches!(change, Change::Put(cell, _) if cell.collection == Exposure::COLLECTION));
         changes.into_iter().try_for_each(|change| self.write(change))
     }
 
@@ -109,8 +112,11 @@ impl Draft<'_> {
     /// Records the value that the files state, and returns the one to apply, which keeps the protective changes that
     /// were made outside the files. `show` converts both to the fields that the notes name.
     pub fn reconcile<T: Editable>(&mut self, wanted: &T, current: Option<&T>, show: impl Fn(&T) -> Fields) -> T {
-        let applied = self.applied::<T>();
-        self.record_applied(wanted);
+        // Values that look the same in the files can differ in internal fields.
+        let applied = self.applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
+        if applied.as_ref() != Some(wanted) {
+            self.record_applied(wanted);
+        }
         let is_forced = self.overwrites() || self.is_foreign || mutants::on(Mutant::ApplyReversesProtection);
         let Some(current) = current.filter(|current| !is_forced && *current != wanted) else { return wanted.clone() };
         let result = keep_protective_changes(applied.as_ref(), wanted, current);

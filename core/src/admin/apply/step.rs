@@ -7,8 +7,8 @@ use serde_json::{Value as Json, json};
 use super::draft::{Draft, Drafted, patch, without};
 use super::objects::{self, describe, identity};
 use super::{Action, DENIED_AT, FieldChange, Fields, Object, Run, Step, apps, settings, users};
-use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutPlain, RemovePlain};
 use crate::admin::authorize::permissions_for;
+use crate::admin::{DeleteClient, DeleteGroup, DeleteUser, PutPlain, RemovePlain};
 use crate::ask::{Actor, Change, Context, Refusal};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
@@ -61,7 +61,7 @@ pub(super) fn compute(
         changes.extend(users::deny_in_advance(&mut draft)?);
     }
     draft.check_lockout()?;
-    draft.check_token()?;
+    draft.check_token(&draft.changes)?;
     let shown: Vec<Json> = changes.iter().map(|change| json!([change.field, change.from, change.to])).collect();
     let hash = blake3::hash(json!([kind.name(), key, identity, shown]).to_string().as_bytes());
     let digest = format!("{}:{}", action.name(), &hash.to_hex()[..32]);
@@ -102,6 +102,12 @@ impl Draft<'_> {
         let changes = self.changes_since(&before);
         if changes.is_empty() {
             self.reset();
+        }
+        // A token that may not update the applied value can still make the changes that need no grant.
+        if self.record.applied != recorded.applied
+            && self.check_token(&[Change::put(self.record_id(), &self.record)?]).is_err()
+        {
+            self.record.applied.clone_from(&recorded.applied);
         }
         if !self.is_foreign {
             if self.record == recorded && changes.is_empty() {
@@ -266,12 +272,12 @@ impl Draft<'_> {
     }
 
     /// Lets a plan report a missing grant before anything is written.
-    fn check_token(&self) -> Result<(), Refusal> {
+    fn check_token(&self, changes: &[Change]) -> Result<(), Refusal> {
         let Actor::ApiToken(token) = &self.run.actor else { return Ok(()) };
         if !self.run.can_write() {
             return Ok(());
         }
-        let needed = permissions_for(self.on.state, &self.changes);
+        let needed = permissions_for(self.on.state, changes);
         needed.into_iter().try_for_each(|permission| token.check(permission)).map_err(Refusal::Forbidden)
     }
 }

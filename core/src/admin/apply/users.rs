@@ -19,9 +19,10 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields
     let disabled = fields.get("disabled").map_or(Some(false), Json::as_bool);
     let disabled = disabled.ok_or_else(|| Invalid::new("disabled", "must be true or false"))?;
     let (stated, current) = (merged("user", json!({}), &json!(profile))?, draft.on.state.user(draft.key));
+    let listed = &draft.record.fields | &profile.keys().cloned().collect();
     let show = |it: &Profile| {
         let mut fields = profile_fields(it);
-        fields.retain(|field, _| profile.contains_key(field));
+        fields.retain(|field, _| listed.contains(field));
         fields
     };
     let result = show(&draft.reconcile(&stated, current.map(|user| user.profile), show));
