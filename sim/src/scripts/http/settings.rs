@@ -178,15 +178,21 @@ impl Caller {
         let name = node.unique_name("idp");
         let (section, hosts) = (format!("upstream.{name}"), ["a", "b"].map(|side| format!("{side}.{name}.example")));
         admin.write(0, Method::PUT, &section, provider_at(&format!("{name}.example"))).await?.json()?;
-        admin.agreed(&section).await?;
-        let strict = json!({ "new_users": false, "groups": ["it = wiki"], "allowed_groups": ["staff"] });
+        let strict = json!({
+            "new_users": false, "trust_email": false, "pkce": true, "groups": ["it = wiki"],
+            "allowed_groups": ["staff"],
+        });
         let lax = json!({
             "trust_email": true,
             "pkce": false,
             "groups": ["it = wiki", "all = admins"],
             "allowed_groups": ["staff", "guests"],
         });
-        for ((side, host), trust) in admin.partition().into_iter().zip(&hosts).zip([&strict, &lax]) {
+        admin.write(0, Method::PATCH, &section, lax).await?.json()?;
+        admin.agreed(&section).await?;
+        for ((side, host), trust) in
+            admin.partition().into_iter().zip(&hosts).zip([&strict, &json!({ "title": "Edited" })])
+        {
             admin.write(side, Method::PUT, "mail", mail_at(host)).await?.json()?;
             admin.write(side, Method::PATCH, &section, trust.clone()).await?.json()?;
             node.gateway.sleep(LATER_MS).await;
