@@ -13,8 +13,8 @@ use crate::guidance::{Probe, outline};
 use crate::mutants::CATALOGUE;
 use crate::plan::patterns::Origin;
 use crate::plan::{
-    Plan, branch, draw, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http, draw_mixed,
-    draw_race, draw_recoveries,
+    Plan, branch, draw, draw_admin_race, draw_busy, draw_candidate, draw_codes, draw_everyday, draw_everyday_http,
+    draw_mixed, draw_race, draw_recoveries,
 };
 use crate::worlds::core_mode::{self, Planted};
 use crate::worlds::{Cannot, turmoil_mode};
@@ -123,6 +123,7 @@ impl symbolon_engine::World for Simulation {
     /// The last digits of the seed select the family of the plan; see `docs/internals/simulation.md`.
     fn draw(&self, seed: u64) -> Plan {
         let plan = match self.world {
+            _ if seed % 30 == 19 => draw_admin_race(seed, self.world == World::Whole),
             _ if seed % 10 == 9 => draw_race(seed, self.world == World::Whole),
             _ if matches!(seed % 10, 1 | 2 | 4 | 6 | 7) => draw_mixed(seed, self.world == World::Whole),
             World::Quick if seed % 10 == 5 => draw_everyday(seed),

@@ -6,7 +6,7 @@ use super::everyday::pick;
 use super::fault_schedule::{draw_faults, draw_partition};
 use super::verb::Perform;
 use super::{Act, KeyedRng, Plan, Span, Step, Verb, What};
-use crate::workload::{APPS, CALLERS, Operation, USERS};
+use crate::workload::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, Operation, USERS};
 
 const PURPOSE: u64 = 73;
 /// The population is created at these times. The second attempt completes what a starting cluster refused.
@@ -14,6 +14,22 @@ const SETUP_MS: [u64; 2] = [700, 2_800];
 const FIRST_MS: u64 = 1_300;
 /// More than the smaller tables and quotas allow.
 const BURST: u32 = 110;
+
+/// The operations of an administrative race: those that it repeats, and those that it may add. A caller can follow
+/// the name.
+const THEMES: &[(&[&str], &[&str])] = &[
+    (&["edit-app"], &["apply-app", "apply-app", "delete-app", "add-app", "restrict-app"]),
+    (&["edit-user"], &["apply-admin", "apply-admin", "delete-user", "add-user", "rename-user", "set-password"]),
+    (&["edit-policies"], &["apply-policies", "apply-policies", "set-policy"]),
+    (&["edit-issuer", "edit-rule"], &[]),
+    (&["edit-group", "edit-scope"], &[]),
+    (&["edit-role"], &["apply-admin"]),
+    (&["edit-role", "begin-request"], &["disable-user", "delete-user", "add-user"]),
+    (&["edit-role", "apply-admin", "apply bot"], &["set-password bot", "apply"]),
+    (&["add-link desk", "use-link", "apply-admin"], &["sign-in", "change-password", "add-link bot", "escalate"]),
+    (&["set-password bot", "apply-admin"], &["sign-in", "set-password", "edit-role", "escalate"]),
+    (&["delete-user", "add-user bot", "apply-admin"], &["import bot", "sign-in", "escalate"]),
+];
 
 /// The mixed plan of a seed.
 pub fn draw_mixed(seed: u64, is_turmoil: bool) -> Plan {
@@ -65,7 +81,7 @@ pub fn draw_race(seed: u64, is_turmoil: bool) -> Plan {
     };
     // Operations that name the user or the app are the most likely to interact.
     let weight = |it: &Operation| it.weight << (usize::from(!it.users.is_empty()) + usize::from(!it.apps.is_empty()));
-    let weighted = Operation::all().filter(is_eligible).flat_map(|it| std::iter::repeat_n(it, weight(it)));
+    let weighted = Operation::mixed().filter(is_eligible).flat_map(|it| std::iter::repeat_n(it, weight(it)));
     let (routine, changes): (Vec<_>, Vec<_>) = weighted.partition(|it| it.is_routine);
     let mut steps = mix.setup(&plan, rng);
     let mut add = |rng: KeyedRng, period: usize, operation: &Operation| {
@@ -83,6 +99,34 @@ pub fn draw_race(seed: u64, is_turmoil: bool) -> Plan {
         add(rng, pick(rng.at(5), &[0, 1, 1, 1, 1, 2]), change);
         for earlier in change.after.iter().filter_map(|name| Operation::named(name)) {
             add(rng.at(6), rng.at(7).below(2) as usize, earlier);
+        }
+    }
+    with_steps(plan, steps)
+}
+
+/// A plan in which administrators, a pipeline and limited callers change the same objects before, during and after a
+/// partition.
+pub(crate) fn draw_admin_race(seed: u64, is_turmoil: bool) -> Plan {
+    let ((plan, windows), rng) = (draw_partition(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
+    let (mut mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
+    (mix.users, mix.apps) = ([pick(rng.at(1), EDITED_USERS); 3], [pick(rng.at(2), EDITED_APPS); 3]);
+    (mix.callers, mix.stray_permille) = (["", "", "", "", CALLERS[0], CALLERS[1]], 0);
+    let mut steps = mix.setup(&plan, rng);
+    let (repeated, optional) = pick(rng.at(5), THEMES);
+    let mut names = repeated.repeat(3);
+    names.extend((0..).zip(optional).filter(|(index, _)| rng.at(6).at(*index).permille(500)).map(|(_, name)| *name));
+    for (period, window) in (0..).zip(&windows) {
+        // If both sides edit every field, most outcomes are allowed.
+        let count = rng.at(7).at(period).between(2, if period == 0 { 7 } else { pick(rng.at(9), &[2, 3, 6]) });
+        for number in 0..count {
+            let rng = rng.at(8).at(period).at(number);
+            let mut words = pick(rng.at(0), &names).split(' ');
+            let operation = words.next().and_then(Operation::named).expect("themes name operations");
+            let mut perform = mix.step(operation, rng.at(1));
+            perform.by = words.next().map_or(perform.by, str::to_owned);
+            let node = pick(rng.at(2), &[0, rng.at(3).between(1, nodes - 1)]);
+            // Steps are evenly spaced, because the model expects nothing of edits that overlap.
+            steps.push(step(window.start + (window.end - window.start) * number / count, node, perform.into()));
         }
     }
     with_steps(plan, steps)
@@ -135,10 +179,11 @@ impl Mix {
             };
             keyed(rng.at(3), operation).permille(permille)
         };
-        let enabled: Vec<_> = Operation::all().filter(is_enabled).collect();
-        let creations: Vec<_> = Operation::all().filter(|it| it.is_routine && it.name.starts_with("add-")).collect();
+        let enabled: Vec<_> = Operation::mixed().filter(is_enabled).collect();
+        let creations: Vec<_> =
+            Operation::mixed().filter(|it| it.is_routine && it.name.starts_with("add-")).collect();
         let burst = (!is_turmoil && rng.at(5).permille(100)).then(|| pick(rng.at(6), &creations).name);
-        let callers = ["", "", CALLERS[0], CALLERS[0], CALLERS[1], pick(rng.at(4), CALLERS)];
+        let callers = ["", "", CALLERS[0], CALLERS[0], CALLERS[1], pick(rng.at(4), &CALLERS[..4])];
         Mix { enabled, users, apps, callers, burst, stray_permille: 200, is_turmoil }
     }
 

@@ -55,6 +55,7 @@ pub use expect::{Activity, ClientIs, Expect, Presence, Pulse, ScopeIs, SessionIs
 #[doc(hidden)]
 pub use fault_profile::FaultProfile as Weather;
 pub use fault_profile::{ClockError, FaultProfile, Range, Slow};
+pub(crate) use mixed::draw_admin_race;
 pub use mixed::{draw_mixed, draw_race};
 pub use names::{On, Vantage};
 pub use orderly::draw_orderly;

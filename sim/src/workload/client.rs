@@ -178,8 +178,9 @@ impl Client {
         }
     }
 
-    pub fn present_now(&self, credential: &Credential) -> Outcome {
-        match (credential.of.present)(self, credential).as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+    /// Completes the request of a probe.
+    pub fn complete(mut request: Pending<'_>) -> Outcome {
+        match request.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(outcome) => outcome,
             Poll::Pending => unreachable!("a probe waits for nothing"),
         }

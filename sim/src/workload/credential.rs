@@ -50,6 +50,8 @@ pub(super) struct Credential {
     pub secret: String,
     pub scopes: Vec<Scope>,
     pub condition: Condition,
+    /// Whether it is a token without grants, or such a token or the help desk has seen or chosen it.
+    pub is_limited: bool,
     /// It is valid for at least the start of this range, and at most its end.
     pub lifetime_s: Range<u64>,
     /// Another credential whose expiry also ends this one.
@@ -83,6 +85,7 @@ impl CredentialType {
             secret: secret.as_ref().to_owned(),
             scopes: Vec::new(),
             condition: true.into(),
+            is_limited: false,
             lifetime_s: UNLIMITED_S..UNLIMITED_S,
             expires_with: None,
             number: 0,
@@ -134,6 +137,14 @@ impl Credential {
 }
 
 impl Condition {
+    /// The sentence of a fact.
+    pub fn name(&self) -> &str {
+        let (Condition::Fact(fact) | Condition::Recent(fact, _)) = self else {
+            unreachable!("only facts have names")
+        };
+        fact
+    }
+
     /// The condition that this one has the given value.
     pub fn is(self, value: bool) -> Condition {
         if value { self } else { !self }

@@ -1,7 +1,8 @@
 //! The guarantees, as invariants over single responses. To add a guarantee, add a function to [`INVARIANTS`].
 //!
 //! They apply to the responses that operations receive, and to probes: each node decides on every credential whenever
-//! its verdict there changes, and again at intervals. A probe changes nothing.
+//! its verdict there changes, and again at intervals. Probes also read every edited field, and try what limited
+//! callers know. A probe changes nothing.
 
 use std::sync::Arc;
 
@@ -9,7 +10,9 @@ use symbolon_core::state::View;
 
 use super::client::{Client, Outcome, Stop};
 use super::credential::{Condition, Credential};
+use super::fields::Edit;
 use super::model::{Model, Reason, Standpoint, Status, Verdict};
+use super::operations::administer;
 use crate::checks::is_missing_changes;
 use crate::plan::Plan;
 use crate::worlds::Stage;
@@ -28,8 +31,13 @@ const CROWD: usize = 150;
 type Violation = (&'static str, String);
 type Invariant = fn(&Case<'_>) -> Option<String>;
 
-const INVARIANTS: [(&str, Invariant); 3] =
-    [("credentials", revocation), ("credentials", validity), ("requests", availability)];
+const INVARIANTS: [(&str, Invariant); 5] = [
+    ("authority", authority),
+    ("edits", durability),
+    ("credentials", revocation),
+    ("credentials", validity),
+    ("requests", availability),
+];
 
 /// What the manual says about the response to a request.
 #[derive(Clone, Default)]
@@ -47,6 +55,10 @@ pub(super) struct Terms {
     pub is_guess: bool,
     /// Whether it issued a credential.
     pub has_issued: bool,
+    /// The condition that the request requires an administrator's full authority.
+    pub is_privileged: Option<Condition>,
+    /// An edit whose value the response does not show.
+    pub lacks: Option<Edit>,
 }
 
 /// A request and its outcome.
@@ -81,25 +93,40 @@ struct Case<'a> {
     verdict: Verdict,
 }
 
+/// No sequence of requests gives a caller more authority than it was granted.
+fn authority(case: &Case<'_>) -> Option<String> {
+    case.outcome.as_ref().ok().filter(|()| !case.model.has_older_member())?;
+    let credential = case.terms.credential.as_ref()?;
+    let is_allowed = !case.terms.is_privileged.clone()? | credential.may_administer();
+    let holder = if credential.is_limited { "a limited caller" } else { "its caller" };
+    (case.model.evaluate(&is_allowed, case.at) == Some(false)).then(|| {
+        format!("{} gives {holder} an administrator's authority{}", case.subject(), case.although(&is_allowed))
+    })
+}
+
+/// An acknowledged edit is undone only by a change that saw it, or by a concurrent change of the same field that is
+/// not laxer.
+fn durability(case: &Case<'_>) -> Option<String> {
+    let edit = case.terms.lacks.as_ref().filter(|edit| case.model.is_in_force(edit, case.at))?;
+    let expected = edit.field.fact.name().replacen(" is ", if edit.value { " must be " } else { " must not be " }, 1);
+    Some(format!("{} is undone: {expected}", case.describe(edit.event)))
+}
+
 /// A node never accepts a credential after it has received its revocation, or while it is expired or suspended.
 fn revocation(case: &Case<'_>) -> Option<String> {
     case.outcome.as_ref().ok().filter(|()| !case.terms.hides_refusal)?;
-    let although = |condition| match case.model.explain(condition, case.at).join(" and ") {
-        facts if facts.is_empty() => facts,
-        facts => format!(", although {facts}"),
-    };
     let (Verdict::MustReject(reason), Some(credential)) = (case.verdict, &case.terms.credential) else {
         let mut conditions = case.terms.conditions.iter().filter(|_| case.plan.is_current(case.at.node));
         let (unmet, what) =
             conditions.find(|(condition, _)| case.model.evaluate(condition, case.at) == Some(false))?;
-        return Some(format!("{what}{}", although(unmet)));
+        return Some(format!("{what}{}", case.although(unmet)));
     };
     let why = match reason {
         Reason::RevokedBy(event) => {
             format!(", although the node has received its revocation: {}", case.describe(event))
         }
         Reason::Expired => ", although it has expired".to_owned(),
-        Reason::Suspended => although(&credential.condition),
+        Reason::Suspended => case.although(&credential.condition),
     };
     Some(format!("{} is accepted{why}", case.subject()))
 }
@@ -167,6 +194,13 @@ impl Case<'_> {
             recent.filter(|event| event.node == self.at.node).count() > CROWD
         };
         !(self.must_succeed() || self.terms.is_guess || is_plain_refusal && is_settled && !is_crowded())
+    }
+
+    fn although(&self, condition: &Condition) -> String {
+        match self.model.explain(condition, self.at).join(" and ") {
+            facts if facts.is_empty() => facts,
+            facts => format!(", although {facts}"),
+        }
     }
 
     fn describe(&self, event: usize) -> String {
@@ -255,15 +289,31 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
     let former = std::mem::replace(&mut model.nodes[node].probes.verdicts, verdicts.clone());
     drop(model);
     let client = Client::probe(workload.clone(), node, view.clone(), stage.now(node));
-    for (credential, verdict) in credentials.into_iter().zip(verdicts) {
+    let check = |terms: Terms, outcome: Outcome, verdict| {
+        let (model, view) = (&*workload.model(), Some(&*view));
+        Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()
+    };
+    for (credential, verdict) in credentials.iter().cloned().zip(verdicts) {
         if former.get(credential.number) == Some(&verdict) || verdict == Verdict::Either && !is_missing_changes(&view)
         {
             continue;
         }
-        let outcome = client.present_now(&credential);
+        let outcome = Client::complete((credential.of.present)(&client, &credential));
         let terms = Terms { credential: Some(credential), is_sufficient: true, ..Terms::default() };
-        let (model, view) = (&*workload.model(), Some(&*view));
-        Case { model, plan, event: None, terms: &terms, outcome: &outcome, at: &at, view, verdict }.check()?;
+        check(terms, outcome, verdict)?;
+    }
+    if is_missing_changes(&view) {
+        return Ok(());
+    }
+    for credential in credentials.into_iter().filter(|it| it.is_suspect()) {
+        if Client::complete(Box::pin(administer(&client, &credential))).is_ok() {
+            let terms = Terms { credential: Some(credential), is_privileged: Some(true.into()), ..Terms::default() };
+            check(terms, Ok(()), Verdict::Either)?;
+        }
+    }
+    let edits = workload.model().edits.clone();
+    for edit in edits.into_iter().filter(|edit| (edit.field.read)(&view) == Some(!edit.value)) {
+        check(Terms { lacks: Some(edit), ..Terms::default() }, Ok(()), Verdict::Either)?;
     }
     Ok(())
 }

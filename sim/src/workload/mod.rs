@@ -6,6 +6,7 @@
 
 mod client;
 mod credential;
+mod fields;
 mod invariants;
 mod knowledge;
 mod model;
@@ -22,7 +23,7 @@ pub(crate) use self::client::Connection;
 use self::client::{Client, Stop};
 use self::model::Model;
 pub(crate) use self::operations::{Operation, provider_response};
-pub(crate) use self::population::{APPS, CALLERS, USERS};
+pub(crate) use self::population::{APPS, CALLERS, EDITED_APPS, EDITED_USERS, USERS};
 use crate::checks::{Check, Failure, Kinds, Moment, Observation};
 use crate::plan::Span;
 use crate::plan::verb::Perform;

@@ -9,6 +9,7 @@ use symbolon_core::state::{EntryId, EntryKind, View, WrappingKeyId};
 use symbolon_core::time::{Now, Tick, Wall};
 
 use super::credential::{Condition, Credential, Scope};
+use super::fields::Edit;
 use super::invariants::{Exchange, Probes};
 use super::knowledge::{Footprint, Received};
 use crate::checks::{Continuity, Moment, Observation};
@@ -119,6 +120,7 @@ pub(super) struct Model {
     pub revocations: BTreeMap<Scope, Vec<(usize, Reach)>>,
     /// The events that set each fact, with the value. `None` is an unknown value.
     pub writes: BTreeMap<String, Vec<(usize, Option<bool>)>>,
+    pub edits: Vec<Edit>,
     /// The responses since the last tick.
     pub unchecked: Vec<Exchange>,
     pub malformed: Option<(usize, String)>,
@@ -138,7 +140,7 @@ pub(super) struct Model {
     has_renewals: bool,
 }
 
-fn get(received: &[Received], event: usize) -> Received {
+pub(super) fn get(received: &[Received], event: usize) -> Received {
     received.get(event).copied().unwrap_or(Received::No)
 }
 
@@ -406,7 +408,7 @@ impl Model {
     }
 
     /// The writes of a fact that the node may have.
-    fn writes_at<'a>(
+    pub fn writes_at<'a>(
         &'a self,
         fact: &str,
         at: &'a Standpoint,

@@ -14,8 +14,10 @@ pub(super) const DESK: &str = "desk";
 pub(super) const GUEST: &str = "guest";
 pub(super) const EMPLOYEE: &str = "employee";
 
-/// The senders of administrative requests, apart from the operator. The script has an API token of [`ROOT`].
-pub(crate) const CALLERS: &[&str] = &[ROOT, SCRIPT, DESK, "jan"];
+/// The senders of administrative requests, apart from the operator. The script has an API token of [`ROOT`], and the
+/// bot has one without grants.
+pub(crate) const CALLERS: &[&str] = &[ROOT, SCRIPT, DESK, "jan", BOT];
+pub(super) const BOT: &str = "bot";
 pub(super) const SCRIPT: &str = "script";
 
 pub(crate) const APPS: &[&str] = &[WIKI, PHONE, AGENT, TOOLS, PORTAL, MAIL, PAYROLL];
@@ -30,6 +32,10 @@ pub(super) const MAIL: &str = "mail";
 pub(super) const PAYROLL: &str = "payroll";
 /// The client that introspects all tokens. No operation changes it.
 pub(super) const AUDITOR: &str = "auditor";
+
+/// The users and apps whose single fields are edited.
+pub(crate) const EDITED_USERS: &[&str] = &["jan", "jana"];
+pub(crate) const EDITED_APPS: &[&str] = &[WIKI, PHONE];
 
 pub(super) const STAFF: &str = "staff";
 pub(super) const ADMINS: &str = crate::worlds::ADMINS;
@@ -76,6 +82,10 @@ vocabulary! { Scope, Scope:
 
 vocabulary! { Condition, Condition::Fact:
     exists(name) "{name} is registered",
+    is_edited(name) "{name} is edited",
+    is_applied(name) "{name} is managed by the pipeline's files",
+    is_appointed(user) "{user} is promoted by hand",
+    is_exposed(user) "a password of {user} is known to a limited caller",
     is_disabled(user) "{user} is disabled",
     is_locked(user) "{user} is locked in the directory",
     has_factor(user) "{user} is using two-factor authentication",
@@ -92,7 +102,9 @@ pub(super) fn signed_out(user: &str) -> [Scope; 2] {
 }
 
 pub(super) fn is_active(user: &str) -> Condition {
-    exists(user) & !is_disabled(user) & (!is_locked(user) | UNKNOWN)
+    // A sign-in may be refused if it would give a role to a limited caller.
+    let is_safe = !is_exposed(user) | has_no_role(user);
+    exists(user) & !is_disabled(user) & (!is_locked(user) & is_safe | UNKNOWN)
 }
 
 /// Whether a sign-in meets a requirement for two factors. Without a code, it may have come from a trusted browser.
@@ -118,6 +130,11 @@ pub(super) fn may_use(user: &str, app: &str, is_mfa: bool) -> Condition {
 }
 
 impl Credential {
+    /// Whether a limited caller learns the credentials of this user that it obtains with this one.
+    pub(super) fn exposes(&self, user: &str) -> bool {
+        self.is_limited || self.user == DESK && user != DESK
+    }
+
     /// Makes the credential end when its user is signed out everywhere.
     pub(super) fn of_sign_in(self) -> Credential {
         let user = self.user;
@@ -134,5 +151,10 @@ impl Credential {
 
 pub(super) fn has_no_role(user: &str) -> Condition {
     // Each sign-in at the directory can assign the help desk role.
-    !is_member(user, ADMINS) & !is_member(user, HELPERS) & (Condition::from(user != EMPLOYEE) | UNKNOWN)
+    !has_role(user, ADMINS) & !has_role(user, HELPERS) & (Condition::from(user != EMPLOYEE) | UNKNOWN)
+}
+
+/// The role of a group may be withheld from a member whose password a limited caller has chosen.
+pub(super) fn has_role(user: &str, group: &str) -> Condition {
+    is_member(user, group) & (!is_exposed(user) | UNKNOWN)
 }

@@ -4,15 +4,18 @@ use std::sync::Arc;
 
 use super::client::{Client, Outcome, Stop};
 use super::credential::{Condition, Credential, Scope};
+use super::fields::{Edit, Field};
 use super::invariants::{Exchange, Terms};
 use super::knowledge::Received;
 use super::model::{Reach, Standpoint, Status};
+use super::population::is_edited;
 
 pub(super) struct Request<'a> {
     pub client: &'a Client,
     terms: Terms,
     revocations: Vec<(Scope, Reach)>,
     writes: Vec<(String, Option<bool>)>,
+    edit: Option<(Field, bool)>,
     /// The revocations are certain only if this is true, because the request may otherwise change nothing.
     is_change: Condition,
 }
@@ -30,7 +33,7 @@ impl Client {
     /// Begins a request without a credential.
     pub fn request(&self) -> Request<'_> {
         let (terms, revocations, writes) = Default::default();
-        Request { client: self, terms, revocations, writes, is_change: true.into() }
+        Request { client: self, terms, revocations, writes, edit: None, is_change: true.into() }
     }
 
     /// Begins a request that must fail if the credential is invalid.
@@ -45,7 +48,10 @@ impl Client {
 
     /// Records a credential that the latest request issued.
     pub fn issue(&self, mut credential: Credential) -> Arc<Credential> {
-        self.amend(|terms| terms.has_issued = true);
+        self.amend(|terms| {
+            terms.has_issued = true;
+            credential.is_limited |= terms.credential.as_ref().is_some_and(|it| it.exposes(credential.user));
+        });
         let mut model = self.workload.model();
         (credential.number, credential.event) = (model.credentials.len(), self.event.get());
         credential.rank = self.below(1 << 30) as u64;
@@ -140,11 +146,25 @@ impl<'a> Request<'a> {
 
     /// Sets a fact. `None` makes its value unknown.
     pub fn sets(mut self, fact: Condition, value: impl Into<Option<bool>>) -> Self {
-        let (Condition::Fact(fact) | Condition::Recent(fact, _)) = fact else {
-            unreachable!("only facts can be set")
-        };
-        self.writes.push((fact, value.into()));
+        self.writes.push((fact.name().to_owned(), value.into()));
         self
+    }
+
+    /// Gives a field another value than the node shows now.
+    pub fn edits(mut self, field: Field, value: bool) -> Self {
+        self.edit = Some((field.clone(), value));
+        self.sets(is_edited(field.object), true).sets(field.fact, value)
+    }
+
+    /// The request requires an administrator's full authority if this is true.
+    pub fn privileged_if(mut self, condition: Condition) -> Self {
+        self.terms.is_privileged = Some(condition);
+        self
+    }
+
+    /// Whether a limited caller learns what the request sets for this user.
+    pub fn exposes(&self, user: &str) -> bool {
+        self.terms.credential.as_ref().is_some_and(|it| it.exposes(user))
     }
 
     /// Like [`Request::sets`], for a request that may revoke nothing if the fact already has this value.
@@ -175,6 +195,7 @@ impl<'a> Request<'a> {
         for (fact, value) in &self.writes {
             model.writes.entry(fact.clone()).or_default().push((event, *value));
         }
+        model.edits.extend(self.edit.clone().map(|(field, value)| Edit { event, field, value }));
         InFlight { request: self, event, epoch, at, outcome: None }
     }
 }

@@ -52,6 +52,7 @@ impl Client {
                 Ok(token) => token,
                 Err(_) => api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?,
             }),
+            BOT => Some(api_tokens::create(&Admin { cx: self, credential: None }, ROOT, TokenRole::Admin).await?),
             user => Some(self.session_of(user).await?),
         };
         Ok(Admin { cx: self, credential })
@@ -75,7 +76,7 @@ impl Admin<'_> {
             Some(TokenRole::HelpDesk) => help_desk.clone(),
             Some(TokenRole::ReadOnly) => false.into(),
         };
-        by_token & (is_member(user, ADMINS) | is_member(user, HELPERS) & help_desk)
+        by_token & (has_role(user, ADMINS) | has_role(user, HELPERS) & help_desk)
     }
 
     /// Begins a request that requires an administrator.

@@ -37,9 +37,9 @@ async fn add(cx: &Client) -> Outcome {
 pub(super) async fn create(admin: &Admin<'_>, owner: &'static str, role: TokenRole) -> Outcome<Arc<Credential>> {
     let cx = admin.cx;
     let (name, lifetime) = (format!("script{}", cx.serial()), Duration::from_secs(cx.one_of(&[1, 366]) * DAY_S));
-    let grants = [TokenGrant::Nodes, TokenGrant::Settings, TokenGrant::Administrators]
-        .into_iter()
-        .filter(|_| role == TokenRole::Admin);
+    let is_limited = role != TokenRole::Admin || cx.caller == BOT;
+    let grants =
+        [TokenGrant::Nodes, TokenGrant::Settings, TokenGrant::Administrators].into_iter().filter(|_| !is_limited);
     let mut body = json!({ "name": name, "role": role.name(), "owner": owner, "expires_in": lifetime.as_secs() });
     body["grants"] = grants.clone().map(TokenGrant::name).collect();
     let question = |creator| CreateApiToken {
@@ -55,8 +55,7 @@ pub(super) async fn create(admin: &Admin<'_>, owner: &'static str, role: TokenRo
         Response::Core(created) => created.token.to_string(),
         Response::Http(created) => text_in(&created, "token")?,
     };
-    let token = API_TOKEN
-        .of(owner, token)
+    let token = Credential { is_limited, ..API_TOKEN.of(owner, token) }
         .with(role)
         .ends_with([cluster(), account(owner)])
         .ends_with(admin.user().map(account));

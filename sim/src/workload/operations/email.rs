@@ -3,6 +3,7 @@
 use symbolon_core::admin::EditUser;
 use symbolon_core::login::{ConfirmEmailChange, ForgotPassword, ReadEmailLink, RequestEmailChange};
 
+use super::edits::Target;
 use super::links::LINK;
 use super::*;
 use crate::worlds::turmoil_mode::MailFault;
@@ -62,6 +63,7 @@ async fn set_address(cx: &Client) -> Outcome {
     let route = api(format!("PATCH users/{user}"), profile.clone());
     admin
         .request()
+        .may_edit(Target::User(user))
         .replaces([address(user)])
         .send(admin.change(EditUser { name: user.into(), profile, password: None }, route))
         .await
@@ -101,7 +103,7 @@ async fn confirm(cx: &Client) -> Outcome {
         let page = cx.send(get(&format!("/ui/confirm-email/{}", link.secret))).await?;
         cx.send(page.form("/ui/confirm-email")?.submit("/ui/confirm-email", &[])).await.map(drop)
     };
-    cx.with(&link).replaces([address(link.user)]).send(send).await
+    cx.with(&link).may_edit(Target::User(link.user)).replaces([address(link.user)]).send(send).await
 }
 
 async fn forget_password(cx: &Client) -> Outcome {
@@ -115,9 +117,9 @@ async fn forget_password(cx: &Client) -> Outcome {
         let mailed = cx.ask(ForgotPassword { typed: user.into() }).await?;
         mailed.map(|mailed| mailed.link.address.to_string()).ok_or_else(|| Stop::Refused("no email is sent".into()))
     };
-    let url = cx.request().needs(is_active(user) & !is_member(user, ADMINS)).send(send).await?;
+    let url = cx.request().needs(is_active(user) & !has_role(user, ADMINS)).send(send).await?;
     let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with([address(user)]);
-    cx.issue(link.needs(!is_member(user, ADMINS)).lasts(DAY_S));
+    cx.issue(link.needs(!has_role(user, ADMINS)).lasts(DAY_S));
     Ok(())
 }
 

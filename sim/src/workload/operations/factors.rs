@@ -163,5 +163,9 @@ pub(super) async fn save_policies(admin: &admin::Admin<'_>, for_staff: bool, for
     let route = api("PATCH settings/policies", json!({ "values": values }));
     let request = admin.request().sets(staff_policy(), for_staff).sets(role_policy(), for_roles);
     let question = SetPolicies { values, replaces: false, author: None };
-    request.sets(suspends_app_passwords(), true).send(admin.change(question, route)).await
+    request
+        .sets(suspends_app_passwords(), true)
+        .sets(is_edited("policies"), true)
+        .send(admin.change(question, route))
+        .await
 }

@@ -4,8 +4,10 @@ mod admin;
 mod api_tokens;
 mod app_passwords;
 mod apps;
+mod authority;
 mod cluster;
 mod console;
+mod edits;
 mod email;
 mod factors;
 mod invitations;
@@ -27,6 +29,7 @@ use serde_json::{Value, json};
 use symbolon_core::state::CredentialKind;
 
 use self::admin::api;
+pub(super) use self::authority::administer;
 pub(super) use self::cluster::observe_recovery;
 pub(crate) use self::providers::provider_response;
 pub(super) use self::providers::provider_settings;
@@ -109,6 +112,11 @@ const fn operation(
 
 impl Operation {
     pub fn all() -> impl Iterator<Item = &'static Operation> {
+        Operation::mixed().chain(edits::OPERATIONS).chain(authority::OPERATIONS)
+    }
+
+    /// The operations from which mixed plans and races choose. Only administrative races use the others.
+    pub fn mixed() -> impl Iterator<Item = &'static Operation> {
         FEATURES.iter().copied().flatten()
     }
 

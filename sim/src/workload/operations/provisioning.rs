@@ -2,9 +2,11 @@
 
 use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
 use symbolon_core::admin::import::{Import, Options, Records, UserRecord};
+use symbolon_core::ask::Actor;
 use symbolon_core::state::ObjectKind;
 
-use super::admin::Response;
+use super::admin::{Admin, Response};
+use super::edits::Target;
 use super::*;
 use crate::scripts::http::imported_hashes::salted_sha256;
 
@@ -46,35 +48,83 @@ async fn import(cx: &Client) -> Outcome {
 /// overwriting enables the user.
 async fn apply(cx: &Client) -> Outcome {
     let (admin, user, overwrite) = (cx.admin().await?, cx.user, cx.once_in(3));
-    let (fields, options) = (json!({ "groups": [STAFF] }), json!({ "adopt": true, "overwrite": overwrite }));
-    let listed = json!({ "kind": "user", "name": user, "fields": fields });
-    let object = || Object::new(ObjectKind::User, user, fields.as_object().cloned());
-    let run =
-        |actor| Run { configuration: user.into(), actor, adopt: true, delete: false, overwrite, same_users: false };
-    let step = if cx.is_http() {
-        let body = json!({ "name": user, "options": options, "objects": [listed] });
-        admin.http(api("POST configuration/plan", body)).await?["steps"][0].clone()
-    } else {
-        let run = run(admin.actor().await?);
-        let plan = cx.snapshot().read(|on| apply::plan(on, &run, &[object()])).map_err(|refusal| refusal.stop())?;
-        json!(plan.steps.first().map(|(_, step)| json!({ "action": step.action.name(), "digest": step.digest })))
-    };
-    let action = step["action"].as_str().unwrap_or_default();
-    if !["adopt", "update", "record"].contains(&action) {
-        return Ok(());
-    }
-    let mut request = admin.request().sets(is_member(user, STAFF), overwrite.then_some(true));
-    for group in [ADMINS, HELPERS].into_iter().filter(|_| overwrite || action == "adopt") {
+    let planned = Planned::new(&admin, ObjectKind::User, user, json!({ "groups": [STAFF] }), overwrite).await?;
+    let Some(planned) = planned else { return Ok(()) };
+    // The pipeline's files have the same configuration name. They grant a role, and set the profile.
+    let replaces_files = cx.expects(is_applied(user)) != Some(false);
+    let mut request = admin.request().privileged_if(is_applied(user)).sets(is_applied(user), false);
+    request = request.sets(is_member(user, STAFF), overwrite.then_some(true)).may_edit(Target::User(user));
+    request = request.may_revoke(replaces_files.then(|| address(user))).sets(is_edited(user), true);
+    for group in [ADMINS, HELPERS].into_iter().filter(|_| overwrite || replaces_files || !planned.is_owned()) {
         request =
             request.sets(is_member(user, group), overwrite.then_some(false)).may_revoke([membership(user, group)]);
     }
     if overwrite {
         request = request.sets(is_disabled(user), false);
     }
-    let body = json!({ "name": user, "options": options, "steps": [{ "object": listed, "digest": step["digest"] }] });
-    let steps = vec![(object(), text_in(&step, "digest")?)];
-    request
-        .send(admin.call(|actor| ApplySteps { run: run(actor), steps }, api("POST configuration/apply", body)))
-        .await
-        .map(drop)
+    request.send(planned.apply(&admin)).await
+}
+
+/// The plan of a configuration with one object, whose name it has.
+pub(super) struct Planned {
+    kind: ObjectKind,
+    name: &'static str,
+    fields: Value,
+    overwrite: bool,
+    step: Value,
+}
+
+impl Planned {
+    /// `None` if the plan is refused, writes nothing, or would create a user or an app.
+    pub async fn new(
+        admin: &Admin<'_>,
+        kind: ObjectKind,
+        name: &'static str,
+        fields: Value,
+        overwrite: bool,
+    ) -> Outcome<Option<Planned>> {
+        let mut planned = Planned { kind, name, fields, overwrite, step: Value::Null };
+        planned.step = if admin.cx.is_http() {
+            admin.http(api("POST configuration/plan", planned.body("objects", &planned.listed()))).await?["steps"][0]
+                .clone()
+        } else {
+            let run = planned.run(admin.actor().await?);
+            let plan = admin.cx.snapshot().read(|on| apply::plan(on, &run, &[planned.object()]));
+            let steps = plan.map_err(|refusal| refusal.stop())?.steps;
+            json!(steps.first().map(|(_, step)| json!({ "action": step.action.name(), "digest": step.digest })))
+        };
+        let action = &planned.step["action"];
+        let writes = planned.is_owned() || action == "adopt" || action == "create" && kind == ObjectKind::Settings;
+        Ok(writes.then_some(planned))
+    }
+
+    pub fn is_owned(&self) -> bool {
+        matches!(self.step["action"].as_str(), Some("update" | "record"))
+    }
+
+    pub async fn apply(&self, admin: &Admin<'_>) -> Outcome {
+        let body = self.body("steps", &json!({ "object": self.listed(), "digest": self.step["digest"] }));
+        let steps = vec![(self.object(), text_in(&self.step, "digest")?)];
+        admin
+            .call(|actor| ApplySteps { run: self.run(actor), steps }, api("POST configuration/apply", body))
+            .await
+            .map(drop)
+    }
+
+    fn object(&self) -> Object {
+        Object::new(self.kind, self.name, self.fields.as_object().cloned())
+    }
+
+    fn run(&self, actor: Actor) -> Run {
+        let (configuration, overwrite) = (self.name.into(), self.overwrite);
+        Run { configuration, actor, adopt: true, delete: false, overwrite, same_users: false }
+    }
+
+    fn listed(&self) -> Value {
+        json!({ "kind": self.kind.name(), "name": self.name, "fields": self.fields })
+    }
+
+    fn body(&self, key: &str, item: &Value) -> Value {
+        json!({ "name": self.name, "options": { "adopt": true, "overwrite": self.overwrite }, key: [item] })
+    }
 }

@@ -51,18 +51,28 @@ impl Request<'_> {
             .may_revoke(signed_out(user))
             .resets_user(user, groups)
             .sets(exists(user), true)
+            .chooses_password(user)
+            .appoints(user, groups.contains(&ADMINS))
+    }
+
+    fn chooses_password(self, user: &str) -> Self {
+        if self.exposes(user) { self.sets(is_exposed(user), true) } else { self }
+    }
+
+    fn appoints(self, user: &str, is_promotion: bool) -> Self {
+        if is_promotion { self.sets(is_appointed(user), true) } else { self }
     }
 
     fn resets_user(mut self, user: &str, groups: &[&str]) -> Self {
         for group in [STAFF, ADMINS, HELPERS] {
             self = self.sets(is_member(user, group), groups.contains(&group));
         }
-        let facts = APPS.iter().map(|app| is_denied(user, app)).chain([has_factor(user)]);
+        let facts = APPS.iter().map(|app| is_denied(user, app)).chain([has_factor(user), is_applied(user)]);
         facts.fold(self, |request, fact| request.sets(fact, false))
     }
 
     pub(super) fn sets_password(self, user: &str) -> Self {
-        self.revokes(signed_out(user)).replaces([password(user)])
+        self.revokes(signed_out(user)).replaces([password(user)]).chooses_password(user)
     }
 }
 
@@ -125,7 +135,12 @@ async fn rename(cx: &Client) -> Outcome {
 }
 
 async fn toggle(cx: &Client, group: &str) -> Outcome {
-    let (admin, user, belongs) = (cx.admin().await?, cx.user, cx.toggled(is_member(cx.user, group)));
+    let (admin, belongs) = (cx.admin().await?, cx.toggled(is_member(cx.user, group)));
+    set_membership(&admin, admin.request(), group, belongs).await
+}
+
+pub(super) async fn set_membership(admin: &Admin<'_>, request: Request<'_>, group: &str, belongs: bool) -> Outcome {
+    let user = admin.cx.user;
     let (method, field, page) =
         if belongs { ("PUT", "join", "administrator") } else { ("DELETE", "leave", "dismiss") };
     let route = api(format!("{method} users/{user}/groups/{group}"), Value::Null);
@@ -133,8 +148,8 @@ async fn toggle(cx: &Client, group: &str) -> Outcome {
         ADMINS => route.or_page(format!("people/{user}/{page}")),
         _ => route.or_button(format!("people/{user}/groups"), format!("{field}={group}")),
     };
-    let request = admin
-        .request()
+    let request = request
+        .appoints(user, belongs && group == ADMINS)
         .changes(is_member(user, group), belongs)
         .replaces((!belongs).then(|| membership(user, group)));
     request.send(admin.change(SetMembership { user: user.into(), group: group.into(), belongs }, route)).await

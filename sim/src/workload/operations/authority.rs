@@ -1,0 +1,78 @@
+//! Attempts to act as an administrator with a limited caller's credentials, or with an earlier authentication.
+
+use symbolon_core::admin::{EditGroup, OnBehalfOf};
+use symbolon_core::ask::Actor;
+
+use super::admin::Admin;
+use super::api_tokens::API_TOKEN;
+use super::sessions::{Browser, PASSWORD, Progress, SESSION, enter_password};
+use super::*;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("begin-request", 1, "USER begins a slow administrative request", |cx| Box::pin(begin_request(cx)))
+        .users(LOCAL_USERS),
+    operation("escalate", 1, "a limited caller tries a credential of USER", |cx| Box::pin(escalate(cx)))
+        .users(LOCAL_USERS),
+];
+
+/// A request that has passed authentication. Probes commit it in every later state. Its details are its actor.
+static SLOW_REQUEST: CredentialType = CredentialType::secret("authenticated request", |_, _| {
+    Box::pin(async { Err(Stop::Inconclusive("the request is not authenticated again".into())) })
+})
+.probe_only();
+
+async fn begin_request(cx: &Client) -> Outcome {
+    let session = cx.session_of(cx.user).await?;
+    let actor = cx.with(&session).send(authenticate(cx, &session)).await?;
+    cx.issue(SLOW_REQUEST.of(cx.user, "").with(actor).needs(UNKNOWN));
+    Ok(())
+}
+
+/// Makes the checks of the HTTP layer.
+async fn authenticate(cx: &Client, session: &Credential) -> Outcome<Actor> {
+    let user = cx.open(session).await?.user;
+    refuse_unless(cx.snapshot().view.is_admin(&user), "the user is not an administrator")?;
+    Ok(Actor::User(user))
+}
+
+async fn escalate(cx: &Client) -> Outcome {
+    let credential = cx.any(|it| it.user == cx.user && it.is_suspect() && !it.of.is_probe_only)?;
+    tolerate(cx.with(&credential).privileged_if(true.into()).send(administer(cx, &credential)).await)
+}
+
+impl Credential {
+    /// Whether [`administer`] should try this credential.
+    pub(in crate::workload) fn is_suspect(&self) -> bool {
+        self.of.name == SLOW_REQUEST.name
+            || self.is_limited && [PASSWORD.name, SESSION.name, API_TOKEN.name].contains(&self.of.name)
+    }
+
+    /// The condition that the caller with this credential was granted an administrator's authority.
+    pub(in crate::workload) fn may_administer(&self) -> Condition {
+        let is_intended = match self.of.name {
+            name if !self.is_limited || name == SLOW_REQUEST.name => true.into(),
+            name if name == API_TOKEN.name => false.into(),
+            _ => is_appointed(self.user),
+        };
+        is_intended & is_member(self.user, ADMINS) & !is_disabled(self.user)
+    }
+}
+
+/// Edits the administrators' group, which no limited caller may do.
+pub(in crate::workload) async fn administer(cx: &Client, credential: &Arc<Credential>) -> Outcome {
+    let mut credential = credential.clone();
+    if credential.of.name == PASSWORD.name {
+        let progress = enter_password(cx, credential.user, &credential.secret, &Browser::default()).await?;
+        let Progress::Session(cookie) = progress else { return refuse_unless(false, "a second factor is required") };
+        credential = Arc::new(SESSION.of(credential.user, cookie));
+    }
+    let fields = json!({ "description": format!("Edited at {} with {}", cx.now().tick.0, credential.title()) });
+    let admin = Admin { cx, credential: Some(credential.clone()) };
+    let actor = match credential.of.name {
+        name if name == SLOW_REQUEST.name => credential.details::<Actor>().clone(),
+        _ if cx.is_http() => return admin.http(api(format!("PATCH groups/{ADMINS}"), fields)).await.map(drop),
+        name if name == SESSION.name => authenticate(cx, &credential).await?,
+        _ => admin.actor().await?,
+    };
+    cx.decide(OnBehalfOf(actor, EditGroup { name: ADMINS.into(), fields })).await.map(drop)
+}

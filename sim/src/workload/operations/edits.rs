@@ -1,0 +1,249 @@
+//! Administrators edit single fields and list elements, and a pipeline applies files that never change.
+
+use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, EditUser, PutPlain, RemovePlain, SetPolicies};
+use symbolon_core::state::{self, ObjectKind, View};
+
+use self::Target::{App, Group, Plain, Policies, User};
+use super::admin::Admin;
+use super::provisioning::Planned;
+use super::*;
+use crate::scripts::apps::collection;
+use crate::workload::fields::Field;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("edit-app", 1, "CALLER edits APP", |cx| Box::pin(edit(cx, App(cx.app)))).apps(EDITED_APPS),
+    operation("edit-user", 1, "CALLER edits USER", |cx| Box::pin(edit(cx, User(cx.user)))).users(EDITED_USERS),
+    operation("edit-policies", 1, "CALLER edits the policies", |cx| Box::pin(edit(cx, Policies))),
+    operation("edit-group", 1, "CALLER adds, edits or deletes a group", |cx| Box::pin(edit(cx, Group))),
+    operation("edit-issuer", 1, "CALLER adds, edits or deletes a trusted issuer", |cx| Box::pin(edit(cx, ISSUER))),
+    operation("edit-rule", 1, "CALLER adds, edits or deletes an exchange rule", |cx| Box::pin(edit(cx, RULE))),
+    operation("edit-scope", 1, "CALLER adds, edits or deletes a scope", |cx| Box::pin(edit(cx, SCOPE))),
+    operation("edit-role", 1, "CALLER promotes or demotes USER", |cx| Box::pin(edit_role(cx))).users(EDITED_USERS),
+    operation("apply-app", 1, "CALLER applies the file for APP", |cx| Box::pin(apply(cx, App(cx.app))))
+        .apps(EDITED_APPS),
+    operation("apply-admin", 1, "CALLER applies a file with USER in admins", |cx| Box::pin(apply(cx, User(cx.user))))
+        .users(EDITED_USERS),
+    operation("apply-policies", 1, "CALLER applies the file of policies", |cx| Box::pin(apply(cx, Policies))),
+];
+
+const ISSUER: Target = Plain("trusted_issuers", "builds");
+const RULE: Target = Plain("exchange_rules", "gateway");
+const SCOPE: Target = Plain("scopes", "print");
+const URLS: [&str; 3] = [apps::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Target {
+    App(&'static str),
+    User(&'static str),
+    Policies,
+    Group,
+    /// A collection and an ID.
+    Plain(&'static str, &'static str),
+}
+
+/// How an edit makes a field differ from [`Target::original`]. The next edit of the field reverts that.
+#[derive(Clone)]
+enum Difference {
+    /// A value that is neither stricter nor laxer.
+    Other(Value),
+    Stricter(Value),
+    /// The removal of a list element or a map entry, which is stricter.
+    Without(&'static str),
+}
+
+impl Target {
+    fn name(self) -> &'static str {
+        match self {
+            App(name) | User(name) | Plain(_, name) => name,
+            Policies => "policies",
+            Group => "visitors",
+        }
+    }
+
+    /// The object as the files state it, or as an edit creates it.
+    fn original(self) -> Value {
+        match self {
+            App(app) => {
+                let mut fields = apps::profile(app);
+                (fields["redirect_uris"], fields["for"]) = (json!(URLS), json!("everyone"));
+                fields
+            }
+            User(user) => {
+                let email = format!("{user}@example.org");
+                json!({ "name": user, "email": email, "email_verified": true, "groups": [ADMINS] })
+            }
+            Policies => {
+                json!({ "min_password_length": 13, "two_factor_grace_days": 6, "suspend_app_passwords": true })
+            }
+            ISSUER => json!({
+                "issuer": "https://builds.example",
+                "jwks_uri": "https://builds.example/jwks",
+                "subjects": { "main": WIKI, "fork": WIKI, "test": WIKI },
+                "introspected": true,
+            }),
+            RULE => json!({ "audience": URLS, "scopes": ["read", "write"] }),
+            Group | Plain(..) => json!({ "description": "Original" }),
+        }
+    }
+
+    fn differences(self) -> Vec<(&'static str, Difference)> {
+        use Difference::*;
+        let text = |key| (key, Other(json!("Edited")));
+        match self {
+            App(_) => {
+                vec![text("client_name"), ("redirect_uris", Without(URLS[1])), ("redirect_uris", Without(URLS[2]))]
+            }
+            User(user) => {
+                vec![text("name"), text("nickname"), ("email", Other(json!(format!("{user}@new.example"))))]
+            }
+            Policies => {
+                vec![("min_password_length", Stricter(json!(16))), ("two_factor_grace_days", Stricter(json!(3)))]
+            }
+            Group => vec![text("description"), ("claims", Other(json!({ "floor": ["first", "second"] })))],
+            ISSUER => vec![
+                ("subjects", Without("fork")),
+                ("subjects", Without("test")),
+                ("introspected", Stricter(json!(false))),
+            ],
+            RULE => {
+                vec![("audience", Without(URLS[1])), ("audience", Without(URLS[2])), ("scopes", Without("write"))]
+            }
+            Plain(..) => vec![text("description")],
+        }
+    }
+
+    /// Reads the object as the admin API does.
+    fn read(self, view: &View) -> Option<Value> {
+        Some(match self {
+            App(app) => json!(view.get::<state::Client>(app)?),
+            User(user) => json!(view.user(user)?.profile),
+            Policies => json!(view.cluster_policies()),
+            Group => json!(view.get::<state::Group>(self.name())?),
+            ISSUER => json!(view.get::<state::TrustedIssuer>(self.name())?),
+            RULE => json!(view.get::<state::ExchangeRule>(self.name())?),
+            Plain(_, id) => json!(view.get::<state::Scope>(id)?),
+        })
+    }
+
+    /// The field that is true while the object has this difference.
+    fn field(self, key: &'static str, difference: Difference) -> Field {
+        let (object, stricter) = (self.name(), (!matches!(difference, Difference::Other(_))).then_some(true));
+        let title = key.replace('_', " ");
+        let fact = Condition::Fact(match &difference {
+            Difference::Without(item) => format!("{item} is removed from the {title} of {object}"),
+            Difference::Other(value) | Difference::Stricter(value) => format!("the {title} of {object} is {value}"),
+        });
+        let read = move |view: &View| self.read(view).map(|fields| difference.is_in(&fields[key]));
+        Field { object, fact, stricter, read: Arc::new(read) }
+    }
+
+    async fn patch(self, admin: &Admin<'_>, fields: Value) -> Outcome {
+        let (name, body) = (self.name().to_owned(), fields.clone());
+        let route = |prefix: &str| api(format!("{prefix}/{}", self.name()), body);
+        match self {
+            App(_) => admin.change(EditClient { id: name, profile: fields }, route("PATCH clients")).await,
+            User(_) => admin.change(EditUser { name, profile: fields, password: None }, route("PATCH users")).await,
+            Group => admin.change(EditGroup { name, fields }, route("PUT groups")).await,
+            Plain(kind, _) => {
+                admin
+                    .change(PutPlain { kind: collection(kind), id: name, fields }, route(&format!("PUT {kind}")))
+                    .await
+            }
+            Policies => {
+                let route = api("PATCH settings/policies", json!({ "values": fields }));
+                admin.change(SetPolicies { values: fields, replaces: false, author: None }, route).await
+            }
+        }
+    }
+}
+
+impl Difference {
+    fn is_in(&self, shown: &Value) -> bool {
+        match (self, shown) {
+            (Difference::Without(item), Value::Array(items)) => !items.contains(&json!(item)),
+            (Difference::Without(item), _) => shown.get(item).is_none(),
+            (Difference::Other(value) | Difference::Stricter(value), _) => shown == value,
+        }
+    }
+
+    /// The patch that makes this difference, or reverts it.
+    fn toggle(&self, shown: &Value, original: &Value) -> Value {
+        let reverts = self.is_in(shown);
+        match (self, shown) {
+            (Difference::Without(item), Value::Array(items)) => {
+                items.iter().filter(|it| it != item).cloned().chain(reverts.then(|| json!(item))).collect()
+            }
+            (Difference::Without(item), _) => json!({ *item: reverts.then(|| &original[item]) }),
+            _ if reverts => original.clone(),
+            (Difference::Other(value) | Difference::Stricter(value), _) => value.clone(),
+        }
+    }
+}
+
+impl Request<'_> {
+    /// Declares that the request may set any field of an object.
+    pub(super) fn may_edit(self, target: Target) -> Self {
+        let facts = target.differences().into_iter().map(|(key, difference)| target.field(key, difference).fact);
+        facts.fold(self, |request, fact| request.sets(fact, None))
+    }
+}
+
+async fn edit(cx: &Client, target: Target) -> Outcome {
+    let (deletes, (key, difference)) = (cx.once_in(5), cx.one_of(&target.differences()));
+    let (admin, shown) = (cx.admin().await?, target.read(&cx.snapshot().view));
+    if matches!(target, Group | Plain(..)) && (deletes || shown.is_none()) {
+        return add_or_delete(&admin, target, shown.is_none()).await;
+    }
+    let shown = shown.ok_or_else(|| Stop::Skipped(format!("{} does not exist", target.name())))?;
+    let patch = json!({ key: difference.toggle(&shown[key], &target.original()[key]) });
+    let value = !difference.is_in(&shown[key]);
+    let request = admin.request().may_revoke((key == "email").then(|| address(cx.user)));
+    request.edits(target.field(key, difference), value).send(target.patch(&admin, patch)).await
+}
+
+async fn add_or_delete(admin: &Admin<'_>, target: Target, adds: bool) -> Outcome {
+    let (object, read) = (target.name(), Arc::new(move |view: &View| Some(target.read(view).is_some())));
+    let request = admin.request().edits(Field { object, fact: exists(object), stricter: Some(false), read }, adds);
+    let route = |kind| api(format!("DELETE {kind}/{object}"), Value::Null);
+    let send = async {
+        match target {
+            _ if adds => target.patch(admin, target.original()).await,
+            Plain(kind, id) => admin.change(RemovePlain { kind: collection(kind), id: id.into() }, route(kind)).await,
+            _ => admin.change(DeleteGroup { name: object.into() }, route("groups")).await,
+        }
+    };
+    request.send(send).await
+}
+
+async fn edit_role(cx: &Client) -> Outcome {
+    let (admin, user) = (cx.admin().await?, cx.user);
+    let read = Arc::new(move |view: &View| view.user(user).map(|_| view.is_member(user, ADMINS)));
+    let belongs = read(&cx.snapshot().view) != Some(true);
+    let field = Field { object: user, fact: is_member(user, ADMINS), stricter: Some(false), read };
+    users::set_membership(&admin, admin.request().edits(field, belongs), ADMINS, belongs).await
+}
+
+/// The first run, and one that adopts or overwrites, may set every field. Any other keeps the protective changes.
+async fn apply(cx: &Client, target: Target) -> Outcome {
+    let (overwrite, admin, name) = (cx.once_in(6), cx.admin().await?, target.name());
+    let (kind, mut facts) = match target {
+        App(app) => {
+            let denials = USERS.iter().map(|user| is_denied(user, app));
+            (ObjectKind::App, denials.chain([is_restricted(app), wants_factor(app), is_read_only(app)]).collect())
+        }
+        User(user) => (ObjectKind::User, vec![is_disabled(user), is_member(user, STAFF)]),
+        _ => (ObjectKind::Settings, vec![staff_policy(), role_policy()]),
+    };
+    let Some(planned) = Planned::new(&admin, kind, name, target.original(), overwrite).await? else { return Ok(()) };
+    let is_repeated = !overwrite && planned.is_owned() && cx.expects(is_applied(name)) == Some(true);
+    facts.retain(|fact| cx.expects(fact.clone()) != Some(false));
+    for (key, difference) in target.differences() {
+        let field = target.field(key, difference);
+        facts.extend((!is_repeated || field.stricter.is_none() && key != "email").then_some(field.fact));
+    }
+    let mut request = admin.request().sets(is_edited(name), true).sets(is_applied(name), true);
+    if kind == ObjectKind::User && !is_repeated {
+        request = request.sets(is_member(name, ADMINS), None).may_revoke([address(name)]);
+    }
+    facts.into_iter().fold(request, |request, fact| request.sets(fact, None)).send(planned.apply(&admin)).await
+}
