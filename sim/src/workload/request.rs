@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use symbolon_core::state::CredentialKind;
+
 use super::client::{Client, Outcome, Stop};
 use super::credential::{Condition, Credential, Scope};
 use super::fields::{Edit, Field};
@@ -50,7 +52,9 @@ impl Client {
     pub fn issue(&self, mut credential: Credential) -> Arc<Credential> {
         self.amend(|terms| {
             terms.has_issued = true;
-            credential.is_limited |= terms.credential.as_ref().is_some_and(|it| it.exposes(credential.user));
+            // A token has the grants that an administrator gave it, whichever password that administrator used.
+            credential.is_limited |= credential.of.kind != Some(CredentialKind::ApiToken)
+                && terms.credential.as_ref().is_some_and(|it| it.exposes(credential.user));
         });
         let mut model = self.workload.model();
         (credential.number, credential.event) = (model.credentials.len(), self.event.get());

@@ -41,6 +41,10 @@ async fn escalate(cx: &Client) -> Outcome {
 }
 
 impl Credential {
+    pub(super) fn is_limited_token(&self) -> bool {
+        self.is_limited && self.of.name == API_TOKEN.name
+    }
+
     /// Whether [`administer`] should try this credential.
     pub(in crate::workload) fn is_suspect(&self) -> bool {
         self.of.name == SLOW_REQUEST.name
@@ -49,10 +53,10 @@ impl Credential {
 
     /// The condition that the caller with this credential was granted an administrator's authority.
     pub(in crate::workload) fn may_administer(&self) -> Condition {
-        let is_intended = match self.of.name {
-            name if !self.is_limited || name == SLOW_REQUEST.name => true.into(),
-            name if name == API_TOKEN.name => false.into(),
-            _ => is_appointed(self.user),
+        let is_intended = match self.is_limited {
+            true if self.is_limited_token() => false.into(),
+            true if self.of.name != SLOW_REQUEST.name => is_appointed(self.user),
+            _ => true.into(),
         };
         is_intended & is_member(self.user, ADMINS) & !is_disabled(self.user)
     }

@@ -37,7 +37,8 @@ async fn create(cx: &Client) -> Outcome {
     // The help desk does not see a link that can be emailed.
     let Some(url) = url else { return Ok(()) };
     let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with(admin.authorship());
-    cx.issue(link.needs(admin.is_permitted(has_no_role(user))).lasts(DAY_S));
+    let has_grant = Condition::from(admin.credential.as_ref().is_none_or(|it| !it.is_limited_token()));
+    cx.issue(link.needs(admin.is_permitted(has_no_role(user)) & (has_grant | has_no_role(user))).lasts(DAY_S));
     Ok(())
 }
 
