@@ -8,6 +8,8 @@ use crate::worlds::core_mode::Planted::Core;
 
 const AVAILABILITY: &str = "guarantee: a node serves exactly when it does not know that it is missing changes";
 const REVOCATION: &str = "guarantee: an event revokes exactly the documented credentials, permanently";
+const DURABILITY: &str = "guarantee: an edit is undone only by a change that saw it, or by a stricter concurrent one";
+const AUTHORITY: &str = "guarantee: no sequence of requests gives a caller more authority than it was granted";
 const SIGN_IN: &str = "manual: a session has only the factors and the freshness that its user proved";
 const MAIL: &str = "manual: a node retries an email after a temporary failure";
 
@@ -109,4 +111,22 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(7094))
         .does("A returning node revives expired cutoffs, which revoke new credentials.")
         .breaks(REVOCATION),
+    bug("latest-edit-wins", Core(LatestEditWins), BySeeds(2839))
+        .does("The latest of two concurrent edits replaces the whole object.")
+        .breaks(DURABILITY),
+    bug("deletion-loses-merge", Core(DeletionLosesMerge), BySeeds(529))
+        .does("A deleted object or membership returns after a concurrent write.")
+        .breaks(DURABILITY),
+    bug("apply-reverses-protection", Core(ApplyReversesProtection), BySeeds(2479))
+        .does("Unchanged files reverse a protective change.")
+        .breaks(DURABILITY),
+    bug("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(1219))
+        .does("A token without grants changes the ownership records of administrators.")
+        .breaks(AUTHORITY),
+    bug("session-not-rechecked", Core(SessionNotRechecked), BySeeds(2869))
+        .does("A request commits after its caller was disabled or demoted.")
+        .breaks(AUTHORITY),
+    bug("lesser-credential-gains-role", Core(LesserCredentialGainsRole), BySeeds(3739))
+        .does("A password that the help desk chose carries a role that its user gains automatically.")
+        .breaks(AUTHORITY),
 ];
