@@ -6,7 +6,7 @@ use symbolon_core::admin::*;
 use symbolon_core::ask::{Actor, Change, Context, Known, Outcome, Question, Refusal};
 use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::JwsAlgorithm;
-use symbolon_core::state::{Client, Group, ObjectKind};
+use symbolon_core::state::{Client, Group, Member, ObjectKind, Ownership, Value};
 
 use crate::oauth_fixture::{NOW, World};
 
@@ -448,9 +448,36 @@ fn protective_changes_stay_until_the_files_edit_the_same_field() {
     make(&mut world, &SetPolicies { values: json!({ "min_password_length": 20 }), replaces: false, author: None });
     make(&mut world, &EditClient { id: "shop".into(), profile: json!({ "redirect_uris": [b, c] }) });
     assert!(apply(&mut world, &files("old@example.org", 13, &[a, b]), "other").contains(&"field_changed"));
-    assert_eq!(state(&world), json!(["new@example.org", 20, [b]]));
+    assert_eq!(state(&world), json!(["new@example.org", 20, [b, c]]));
     for (flags, uris) in [("other", &[b, c][..]), ("other overwrite", &[a, b, c])] {
         apply(&mut world, &files("third@example.org", 14, &[a, b, c]), flags);
         assert_eq!(state(&world), json!(["third@example.org", 14, uris]));
+    }
+}
+
+#[test]
+fn outside_relaxations_are_reversed_and_do_not_block_edits_to_the_files() {
+    let files = |uri: &str| json!({ "app/shop": { "for": "everyone", "redirect_uris": [uri], "audience": ["x"] } });
+    let mut world = applied();
+    apply(&mut world, &files("https://a.example/"), "other");
+    let profile = json!({ "audience": ["y"], "token_endpoint_auth_method": "none", "access_token_ttl_s": 3600 });
+    make(&mut world, &EditClient { id: "shop".into(), profile });
+    assert_eq!(apply(&mut world, &files("https://b.example/"), "other"), ["field_changed"]);
+    let app = world.view.get::<Client>("shop").unwrap();
+    assert!(app.is_confidential() && app.access_token_ttl_s.is_none());
+    assert_eq!(json!([app.audience, app.redirect_uris]), json!([["y"], ["https://b.example/"]]));
+}
+
+#[test]
+fn first_run_after_an_upgrade_applies_edits_unless_the_object_has_changed() {
+    let files = |email: &str| json!({ "user/eva": { "email": email } });
+    for (outside, expected) in [("a@example.org", "b@example.org"), ("c@example.org", "c@example.org")] {
+        let (mut world, id) = (applied(), Ownership::id(ObjectKind::User, "eva", "other"));
+        apply(&mut world, &files("a@example.org"), "other");
+        let older = Ownership { applied: None, ..world.view.get::<Ownership>(&id).unwrap().clone() };
+        world.put_value(Ownership::COLLECTION, &id, Value::of(&older).unwrap());
+        make(&mut world, &EditUser { name: "eva".into(), profile: json!({ "email": outside }), password: None });
+        assert_eq!(apply(&mut world, &files("b@example.org"), "other") == ["stricter_kept"], outside == expected);
+        assert_eq!(world.view.user("eva").unwrap().profile.email.as_deref(), Some(expected));
     }
 }

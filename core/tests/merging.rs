@@ -221,6 +221,22 @@ fn rival_keys_suspend_an_app_until_a_version_is_chosen() {
 }
 
 #[test]
+fn resolving_an_unsafe_merge_keeps_the_other_restrictions() {
+    let mut cluster = Cluster::of(3);
+    let id = cluster.create_client(0);
+    edit(&mut cluster, 0, &id, json!({ "audience": ["a", "b"] }));
+    isolate(&mut cluster, true);
+    edit(&mut cluster, 0, &id, json!({ "audience": ["a"], "consent_required": true }));
+    edit(&mut cluster, 1, &id, json!({ "audience": ["b"], "access_token_ttl_s": 60 }));
+    isolate(&mut cluster, false);
+    let versions = view(&cluster, 2).conflicts().find(|it| it.is_suspended).unwrap().versions();
+    let results = versions
+        .iter()
+        .map(|it| json!(["audience", "consent_required", "access_token_ttl_s"].map(|key| &it.result[key])));
+    assert_eq!(Value::from_iter(results), json!([[["a"], true, 60], [["b"], true, 60]]));
+}
+
+#[test]
 fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
     let mut cluster = Cluster::of(3);
     let current = Config::clone(&view(&cluster, 0).config);

@@ -250,6 +250,9 @@ impl View {
         is_member: impl Fn(&str) -> bool,
         has_second_factor: impl Fn() -> bool,
     ) -> Result<(), DenialReason> {
+        if self.is_suspended(Client::COLLECTION, client) {
+            return Err(DenialReason::InNoGroup(BTreeSet::new()));
+        }
         for rule in self.app_rules(client) {
             let rule = rule.ok_or(DenialReason::Unreadable)?;
             if let Some(groups) = rule.unmet_groups(&is_member) {

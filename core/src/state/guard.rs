@@ -143,6 +143,7 @@ pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'stat
 /// A user's ownership record without the parts that need no grant. `None` if no part needs one.
 fn guarded_part(state: &View, user: &str, record: &Ownership) -> Option<Ownership> {
     let mut part = Ownership { listed_as: None, ..record.clone() };
+    part.applied.get_or_insert_default();
     part.fields.retain(|field| GUARDED_FIELDS.contains(&field.as_str()));
     part.granted.retain(|group| affects_role(state, user, group));
     part.withdrawn.retain(|group| affects_role(state, user, group));

@@ -7,6 +7,8 @@ use std::fmt;
 use minicbor::{Decode, Encode};
 
 use super::{CellId, Collection, Member, Value, View, status};
+use crate::codec;
+use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Cell, Dot};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
@@ -51,7 +53,8 @@ pub struct Ownership {
     /// The name by which the files list a renamed user or group, if that is not its key.
     #[n(5)]
     pub listed_as: Option<String>,
-    /// The object as the files stated it in the last run, in its stored encoding and without secrets.
+    /// The object as the files stated it in the last run, in its stored encoding and without secrets. It is empty
+    /// if that is unknown, and absent if an older build wrote the record.
     #[n(6)]
     #[cbor(with = "minicbor::bytes")]
     pub applied: Option<Vec<u8>>,
@@ -97,9 +100,22 @@ impl Ownership {
         Some((ObjectKind::parse(kind)?, key, configuration))
     }
 
+    /// The value that the files stated in the last run.
+    pub(crate) fn applied<T: Member>(&self) -> Option<T> {
+        codec::value_of(self.applied.as_ref()?).ok()
+    }
+
+    pub(crate) fn set_applied<T: Member>(&mut self, value: &T) {
+        // The record has other fields too.
+        self.applied =
+            Some(Some(codec::bytes_of(value)).filter(|it| it.len() <= MAX_VALUE_BYTES / 2).unwrap_or_default());
+    }
+
     /// Combines the records of concurrent runs.
     fn join(mut self, other: Ownership) -> Ownership {
-        self.applied = self.applied.filter(|own| Some(own) == other.applied.as_ref());
+        if self.applied != other.applied {
+            self.applied = Some(Vec::new());
+        }
         self.fields.extend(other.fields);
         self.granted.extend(other.granted);
         self.withdrawn.extend(other.withdrawn);

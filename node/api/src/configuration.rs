@@ -113,7 +113,7 @@ pub struct PlannedStep {
 pub struct StepNote {
     /// An administrator's change: `disabled`, `deleted`, `membership_removed`, `membership_added`, `access_removed`,
     /// `field_changed`, `stricter_kept`, `second_factor_required`, `denied` or
-    /// `secret_rotated`. Otherwise `not_deleted`, `has_members`,
+    /// `secret_rotated`. Otherwise `suspended`, `not_deleted`, `has_members`,
     /// `secret_generated`, `secrets_not_compared` or `overridden`.
     pub code: String,
     /// The group, user or secret concerned, if any.

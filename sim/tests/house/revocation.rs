@@ -65,7 +65,15 @@ const RULES: &[Rule] = &[
     },
     Rule {
         patterns: &["Change::CutOff", ".cut_off(", ".cut_off_for_first_factor(", "Names::one("],
-        permitted: &["ask/revoke.rs", "ask/revoking.rs", "ask/change.rs", "replica/revoke.rs", "replica/ask.rs"],
+        // Authorization only classifies changes.
+        permitted: &[
+            "admin/authorize.rs",
+            "ask/revoke.rs",
+            "ask/revoking.rs",
+            "ask/change.rs",
+            "replica/revoke.rs",
+            "replica/ask.rs",
+        ],
         remedy: REVOKE,
     },
 ];

@@ -29,6 +29,8 @@ const ONE_FACTOR: &str = " one-factor";
 
 pub(super) fn describe(state: &View, id: &str) -> Option<Fields> {
     let mut fields = profile_of(state.get::<Client>(id)?);
+    // The fields of a suspended app are incomplete, so its export must not be a valid file.
+    fields.extend(state.is_suspended(Client::COLLECTION, id).then(|| ("suspended".to_owned(), json!(true))));
     let rules = rules(state, id);
     let groups = rules.iter().filter_map(|rule| rule.groups.clone()).reduce(|one, other| &one & &other);
     fields.insert("for".to_owned(), groups.map_or(json!(EVERYONE), |groups| json!(groups)));
@@ -128,7 +130,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
             };
             // The decision normalizes the fields, so that they can be compared.
             let stated = edit(&wanted).map(|edit| edit.judge(&draft.context())).transpose()?;
-            let result = draft.reconcile(stated.as_ref().map_or(app, |(stated, _)| stated), Some(app), profile_of);
+            let result = draft.reconcile(stated.as_ref().map_or(app, |(stated, _)| stated), Some(app), profile_of)?;
             edit(&profile_of(&result)).map_or(Ok(()), |edit| draft.decide(&edit))?;
             set_secret(draft)?;
         }
@@ -148,7 +150,7 @@ fn add(draft: &mut Draft<'_>, client: Client) -> Drafted {
         }
         other => other?,
     }
-    draft.record_applied(&draft.state.get::<Client>(draft.key).cloned().unwrap_or(client));
+    draft.record.set_applied(&draft.state.get::<Client>(draft.key).cloned().unwrap_or(client));
     if let Some(hash) = draft.state.client_secret(draft.key).map(|secret| secret.current) {
         draft.record_secret(SECRET, &hash);
         if !draft.object.secrets.contains_key(SECRET) {
@@ -285,13 +287,13 @@ pub(super) fn disable(draft: &mut Draft<'_>) -> Drafted {
     }
     let Some(mut app) = draft.state.get::<Client>(draft.key).cloned() else { return Ok(()) };
     // Listing the app again restores the grant types that the run removes here.
-    let mut applied = draft.applied().unwrap_or_else(|| app.clone());
+    let mut applied = draft.record.applied().unwrap_or_else(|| app.clone());
     let (kept, removed): (Names, Names) = std::mem::take(&mut app.grants)
         .into_iter()
         .partition(|name| Grant::parse(name).is_some_and(|grant| grant.for_people));
     (app.grants, applied.grants) = (kept, &applied.grants - &removed);
     if !removed.is_empty() {
-        draft.record_applied(&applied);
+        draft.record.set_applied(&applied);
         draft.store_record()?;
     }
     Change::edit(&draft.state, draft.key, &app)?.map_or(Ok(()), |change| draft.write(change))

@@ -7,14 +7,12 @@ use serde_json::Value as Json;
 
 use super::{Fields, Object, Run};
 use crate::ask::{Change, Context, Decision, Refusal, Stop};
-use crate::codec;
-use crate::config::MAX_VALUE_BYTES;
-use crate::crdt::{Hlc, ReplicaId};
+use crate::crdt::{Dot, Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    AppDenial, AppRule, AppliedMark, Collection, Editable, Exposure, Member, Ownership, View,
-    keep_protective_changes, status,
+    AppDenial, AppRule, AppliedMark, CellId, ClusterPolicies, Collection, Editable, Exposure, Member, Ownership,
+    View, keep_protective_changes, status,
 };
 
 /// The collections in which it matters whether a configuration or an administrator wrote a restriction.
@@ -111,32 +109,44 @@ impl Draft<'_> {
 
     /// Records the value that the files state, and returns the one to apply, which keeps the protective changes that
     /// were made outside the files. `show` converts both to the fields that the notes name.
-    pub fn reconcile<T: Editable>(&mut self, wanted: &T, current: Option<&T>, show: impl Fn(&T) -> Fields) -> T {
+    pub fn reconcile<T: Editable>(
+        &mut self,
+        wanted: &T,
+        current: Option<&T>,
+        show: impl Fn(&T) -> Fields,
+    ) -> Drafted<T> {
         // Values that look the same in the files can differ in internal fields.
-        let applied = self.applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
-        if applied.as_ref() != Some(wanted) {
-            self.record_applied(wanted);
-        }
+        let recorded =
+            self.record.applied::<T>().map(|it| if show(&it) == show(wanted) { wanted.clone() } else { it });
+        let applied = recorded.as_ref().or(current.filter(|_| self.is_unchanged_since_older_run(T::COLLECTION)));
         let is_forced = self.overwrites() || self.is_foreign || mutants::on(Mutant::ApplyReversesProtection);
-        let Some(current) = current.filter(|current| !is_forced && *current != wanted) else { return wanted.clone() };
-        let result = keep_protective_changes(applied.as_ref(), wanted, current);
+        let problem = "the files cannot be combined with a change that was made outside them: update the files, or use --overwrite";
+        let result = match current.filter(|current| !is_forced && *current != wanted) {
+            Some(current) => {
+                keep_protective_changes(applied, wanted, current).ok_or_else(|| Invalid::new("conflict", problem))?
+            }
+            None => wanted.clone(),
+        };
         let (stated, kept) = (show(wanted), show(&result));
         for field in BTreeSet::from_iter(stated.keys().chain(kept.keys())) {
             if stated.get(field) != kept.get(field) {
                 self.note(if applied.is_some() { "field_changed" } else { "stricter_kept" }, field);
             }
         }
-        result
+        if recorded.as_ref() != Some(wanted) && (applied.is_some() || stated == kept) {
+            self.record.set_applied(wanted);
+        }
+        Ok(result)
     }
 
-    /// The value that the files stated in the last run.
-    pub fn applied<T: Editable>(&self) -> Option<T> {
-        codec::value_of(self.record.applied.as_ref()?).ok()
-    }
-
-    pub fn record_applied<T: Editable>(&mut self, value: &T) {
-        // The record has other fields too.
-        self.record.applied = Some(codec::bytes_of(value)).filter(|bytes| bytes.len() <= MAX_VALUE_BYTES / 2);
+    /// An older build records no applied value, but its runs leave the object as the files state it.
+    fn is_unchanged_since_older_run(&self, collection: Collection) -> bool {
+        let id = if collection == ClusterPolicies::COLLECTION { ClusterPolicies::ID } else { self.key };
+        let cells = [CellId::new(collection, id), CellId::of::<Ownership>(self.record_id())];
+        let [Some(object), Some(record)] = cells.map(|id| self.on.state.cells.get(&id)) else { return false };
+        // Only a write by the same replica is certain to have been visible to the run.
+        let precedes_run = |dot: Dot| record.context().any(|run| run.replica == dot.replica && run.seq > dot.seq);
+        self.record.applied.is_none() && object.siblings().all(|sibling| precedes_run(sibling.dot))
     }
 
     /// Whether the wanted secret applies. It does not if an administrator has set a different one.

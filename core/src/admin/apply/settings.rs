@@ -49,14 +49,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
     };
     let stored = update.based_on.clone().unwrap_or_default();
     let (stated, current) = (without_secrets(&update.settings), update.based_on.as_ref().map(without_secrets));
-    let result = draft.reconcile(&stated, current.as_ref(), |it| fields_of(&it.describe()));
-    // The files' secrets may belong to another server than the one that stays.
-    if result != stated
-        && Some(&result) == current.as_ref()
-        && update.settings.clone().keep_secrets(&update.section, &stored, |_| true).is_err()
-    {
-        return Ok(());
-    }
+    let result = draft.reconcile(&stated, current.as_ref(), |it| fields_of(&it.describe()))?;
     update.settings.values = result.settings.values;
     for (key, secret) in &object.secrets {
         let (current, wanted) = (stored.secrets.get(key), update.settings.secrets.get(key).cloned());
@@ -97,7 +90,7 @@ fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
     let stored = |policies| ClusterPolicies { policies, since: Default::default(), author: None };
     let current = identity(&draft.state, POLICIES).map(|_| stored(draft.state.cluster_policies()));
     let result =
-        draft.reconcile(&stored(request.result(&draft.state)?), current.as_ref(), |it| fields_of(&it.policies));
+        draft.reconcile(&stored(request.result(&draft.state)?), current.as_ref(), |it| fields_of(&it.policies))?;
     draft.decide(&SetPolicies { values: json!(result.policies), ..request })
 }
 

@@ -13,7 +13,7 @@ use crate::ask::{Actor, Change, Context, Refusal};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{Kind, Member, Membership, ObjectKind, Ownership, Scope, View, status};
+use crate::state::{Client, Kind, Member, Membership, ObjectKind, Ownership, Scope, View, status};
 
 type Owners = BTreeMap<String, Ownership>;
 type Effect = (Action, Vec<FieldChange>);
@@ -52,6 +52,13 @@ pub(super) fn compute(
     let fields =
         object.fields.as_ref().map(|it| without(it, if kind == ObjectKind::User { &[DENIED_AT] } else { &[] }));
     let (action, mut changes) = match &fields {
+        _ if kind == ObjectKind::App
+            && on.state.is_suspended(Client::COLLECTION, &key)
+            && (fields.is_some() || !run.delete) =>
+        {
+            draft.note("suspended", "");
+            NOTHING
+        }
         Some(fields) if identity.is_some() => draft.update(fields, &owners)?,
         Some(fields) => draft.create(fields)?,
         None if own.is_some() => draft.remove(&owners)?,
@@ -70,7 +77,7 @@ pub(super) fn compute(
 }
 
 impl Draft<'_> {
-    fn record_id(&self) -> String {
+    pub(super) fn record_id(&self) -> String {
         Ownership::id(self.object.kind, self.key, &self.run.configuration)
     }
 
@@ -209,6 +216,7 @@ impl Draft<'_> {
     pub(super) fn store_record(&mut self) -> Drafted {
         let (kind, run, before) = (self.object.kind, self.run, self.on.state);
         let identity = identity(&self.state, kind, self.key);
+        self.record.applied.get_or_insert_default();
         let id_of = |name: &str| Ownership::id(kind, name, &run.configuration);
         let former = before.get::<Ownership>(&self.record_id()).and_then(|it| it.listed_as.as_deref()).map(id_of);
         let former = former.filter(|id| before.get::<Ownership>(id).is_some_and(|it| it.identity == LISTED_NAME));

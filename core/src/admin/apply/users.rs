@@ -25,7 +25,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields
         fields.retain(|field, _| listed.contains(field));
         fields
     };
-    let result = show(&draft.reconcile(&stated, current.map(|user| user.profile), show));
+    let result = show(&draft.reconcile(&stated, current.map(|user| user.profile), show)?);
     let wanted = if result == show(&stated) { &profile } else { &result };
     match before {
         None => add(draft, &profile)?,
@@ -43,7 +43,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields
 
 pub(super) fn set_group(draft: &mut Draft<'_>, fields: &Fields, before: Option<&Fields>) -> Drafted {
     let stated: Group = merged("group", json!({}), &json!(fields))?;
-    let result = draft.reconcile(&stated, draft.on.state.get(draft.key), group_fields);
+    let result = draft.reconcile(&stated, draft.on.state.get(draft.key), group_fields)?;
     let wanted = if result == stated { fields.clone() } else { group_fields(&result) };
     let fields = before.map_or(Some(json!(wanted)), |before| patch(&wanted, before, |_| true));
     fields.map_or(Ok(()), |fields| draft.decide(&EditGroup { name: draft.key.to_owned(), fields }))

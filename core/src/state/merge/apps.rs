@@ -6,6 +6,15 @@ use super::Editable;
 use super::rules::{Merger, merge_fields};
 use crate::state::{AppProtocol, Client, ClientAuthMethod};
 
+type Text = Option<String>;
+type Authentication = (ClientAuthMethod, Text, Text, Text, Text, Text, Text, Text, Text);
+
+impl Merger<'_> {
+    fn authentication(&mut self, field: &str, ours: &mut Authentication, theirs: &Authentication) {
+        self.unless_laxer(theirs.0 == ClientAuthMethod::None, |merger| merger.keys(field, ours, theirs));
+    }
+}
+
 impl Editable for Client {
     const NEEDS_RESOLUTION: bool = true;
 
@@ -15,26 +24,27 @@ impl Editable for Client {
             return merger.later("protocol", self, theirs);
         }
         merge_fields! { Client, self, theirs, merger;
-            keys: "token_endpoint_auth_method" = auth_method + jwks + jwks_uri + token_endpoint_auth_signing_alg
-                + tls_client_auth_subject_dn + tls_client_auth_san_dns + tls_client_auth_san_uri
-                + tls_client_auth_san_ip + tls_client_auth_san_email;
+            authentication: "token_endpoint_auth_method" = auth_method + jwks + jwks_uri
+                + token_endpoint_auth_signing_alg + tls_client_auth_subject_dn + tls_client_auth_san_dns
+                + tls_client_auth_san_uri + tls_client_auth_san_ip + tls_client_auth_san_email;
             grants: "grant_types" = grants, "scope" = scopes, redirect_uris, post_logout_redirect_uris, audience,
                 authorization_details_types, origins, public_paths;
             optional_grants: keycloak_service_roles;
             filter: token_groups, keycloak_default_scopes, keycloak_roles, saml_attributes, mcp_clients;
             restrictions: mcp_blocked_clients;
-            limit: access_token_ttl_s, default_max_age;
+            lifetime: access_token_ttl_s;
+            limit: default_max_age;
             less: introspects_all;
             permission: pkce_optional, id_token_claims, access_token_claims, current_names;
             requirement: require_auth_time, backchannel_logout_session_required, dpop_bound_access_tokens,
                 require_pushed_authorization_requests, require_signed_request_object, consent_required, fapi2,
                 tls_client_certificate_bound_access_tokens, has_given_secret, is_self_registered;
-            constraint: request_object_signing_alg, backchannel_logout_uri;
+            constraint: request_object_signing_alg;
             sensitive: subject_type + sector_identifier_uri, default_acr_values, keycloak_realm, saml_entity_id,
                 saml_name_id, mcp_resource;
             later: "client_name" = name, id_token_signed_response_alg, userinfo_signed_response_alg,
                 introspection_signed_response_alg, initiate_login_uri, client_uri, logo_uri, policy_uri, tos_uri,
-                contacts, application_type, recipe, upstream_url, protect, ldap;
+                contacts, application_type, recipe, upstream_url, protect, ldap, backchannel_logout_uri;
             => except created, creation, saml_acs_urls, saml_acs_indexes
         }
         merge_acs(self, theirs, merger);
@@ -60,13 +70,13 @@ impl Editable for Client {
         !hazards.iter().any(|hazard| is_new(hazard)) && !self.grants.iter().any(becomes_public)
     }
 
-    /// The app stays visible, so that its access rule and its claim to an MCP server's URL still apply.
+    /// The app stays visible, so that no other app takes over its origins or its URL. It admits no user.
     fn withhold(&mut self) {
         if self.protocol() == AppProtocol::OpenId {
             (self.auth_method, self.jwks, self.jwks_uri) = (ClientAuthMethod::PrivateKeyJwt, None, None);
         }
         (self.grants, self.scopes, self.redirect_uris, self.post_logout_redirect_uris) = Default::default();
-        (self.origins, self.public_paths, self.saml_acs_urls, self.saml_acs_indexes) = Default::default();
+        (self.public_paths, self.saml_acs_urls, self.saml_acs_indexes) = Default::default();
         self.mcp_clients = self.mcp_resource.as_ref().map(|_| Vec::new());
         self.token_groups = Some(Vec::new());
     }

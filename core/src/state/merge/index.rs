@@ -203,14 +203,29 @@ impl Conflict<'_> {
             node: it.dot.replica.node,
             written: it.hlc.wall(),
 
-            result: self.resolution(Some(index)).as_ref().map(self.kind.describe).unwrap_or_default(),
+            result: self.resolution(Some(index)).map(|value| self.describe(&value)).unwrap_or_default(),
         };
         self.view.versions(self.cell).into_iter().enumerate().map(describe).collect()
     }
 
     /// The merged fields, if an administrator can keep them.
     pub fn merged(&self) -> Option<Json> {
-        self.resolution(None).as_ref().map(self.kind.describe)
+        self.resolution(None).map(|value| self.describe(&value))
+    }
+
+    /// The fields of a value. A secret appears as a number, which is the same for equal secrets.
+    fn describe(&self, value: &Value) -> Json {
+        let secrets = |value: &Value| {
+            let section =
+                (self.cell.collection == StoredSection::COLLECTION).then(|| value.read::<StoredSection>()).flatten();
+            section.map(|it| it.settings.secrets.clone()).unwrap_or_default()
+        };
+        let (mut fields, versions) = ((self.kind.describe)(value), self.view.versions(self.cell));
+        for (key, secret) in secrets(value) {
+            let position = versions.iter().position(|it| secrets(it.value).get(&key) == Some(&secret));
+            fields[key] = format!("•••••• ({})", position.unwrap_or_default() + 1).into();
+        }
+        fields
     }
 
     /// The value that resolves the conflict in favor of a version, or of the merge.

@@ -93,9 +93,13 @@ fn is_usable<T: Editable>(value: &T, sources: &[&T]) -> bool {
 
 /// The value that a configuration applies. What changed between `applied` and `wanted` takes effect. Elsewhere, the
 /// `current` value stays if it is stricter, or if it is a new key or address.
-pub(crate) fn keep_protective_changes<T: Editable>(applied: Option<&T>, wanted: &T, current: &T) -> T {
+/// Returns `None` if the edits and the current value cannot be combined.
+pub(crate) fn keep_protective_changes<T: Editable>(applied: Option<&T>, wanted: &T, current: &T) -> Option<T> {
     let edited = applied.map(|applied| changed_units(applied, wanted)).unwrap_or_default();
-    let mut choose = |_: &str, unit| if edited.touch(unit) { Side::Ours } else { Side::Both };
-    let Combined { value, has_rivals, .. } = combine(wanted, current, Rivals::Theirs, &mut choose);
-    if value == *wanted || !has_rivals && is_usable(&value, &[wanted, current]) { value } else { current.clone() }
+    [Side::Both, Side::Theirs].into_iter().find_map(|otherwise| {
+        let mut choose = |_: &str, unit| if edited.touch(unit) { Side::Ours } else { otherwise };
+        let Combined { value, has_rivals, .. } = combine(wanted, current, Rivals::Theirs, &mut choose);
+        // An invalid value in the files is reported by the request that stores it.
+        (!has_rivals && (is_usable(&value, &[wanted, current]) || wanted.check().is_err())).then_some(value)
+    })
 }

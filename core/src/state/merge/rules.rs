@@ -114,6 +114,21 @@ impl<'a> Merger<'a> {
         self.ranked(field, ours, theirs, |value| value.map(std::cmp::Reverse));
     }
 
+    /// The lifetime of access tokens. Nodes may configure different defaults, so absence counts as the built-in one.
+    pub(super) fn lifetime(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
+        self.ranked(field, ours, theirs, |value| std::cmp::Reverse(value.unwrap_or(600)));
+    }
+
+    /// Applies a rule without preferring their value, if that is known to be laxer.
+    pub(super) fn unless_laxer(&mut self, is_theirs_laxer: bool, rule: impl FnOnce(&mut Self)) {
+        let rivals = self.rivals;
+        if is_theirs_laxer && rivals == Rivals::Theirs {
+            self.rivals = Rivals::Ours;
+        }
+        rule(self);
+        self.rivals = rivals;
+    }
+
     /// Any value is stricter than none.
     pub(super) fn constraint(&mut self, field: &str, ours: &mut Option<String>, theirs: &Option<String>) {
         self.ranked(field, ours, theirs, Option::is_some);
@@ -197,13 +212,18 @@ impl<'a> Merger<'a> {
         let (ours, theirs) = (Vec::from_iter(list.clone()), Vec::from_iter(theirs.clone()));
         let [in_ours, in_theirs] = [&ours, &theirs].map(BTreeSet::from_iter);
         let common = &in_ours & &in_theirs;
-        let mut kept = common.clone();
+        let (mut kept, mut contested) = (common.clone(), BTreeSet::new());
         for element in in_ours.symmetric_difference(&in_theirs) {
-            let (mut is_present, in_other) = (in_ours.contains(element), in_theirs.contains(element));
-            if self.is_contested(field, Some(element.as_str()), &mut is_present, &in_other) {
+            let mut is_present = in_ours.contains(element);
+            if self.is_contested(field, Some(element.as_str()), &mut is_present, &in_theirs.contains(element)) {
+                contested.insert(*element);
                 is_present = addition_wins;
             }
             kept.extend(is_present.then_some(*element));
+        }
+        // If their removal stays, so do the grants that replaced it.
+        if self.rivals == Rivals::Theirs && !contested.is_subset(&in_theirs) {
+            kept.extend(&contested & &in_theirs);
         }
         let [our_order, their_order] =
             [&ours, &theirs].map(|all| Vec::from_iter(all.iter().filter(|it| common.contains(it))));

@@ -54,7 +54,9 @@ impl Editable for StoredSection {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.later(key, ours, theirs)));
         }
         for key in SELECTORS {
-            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| _ = merger.sensitive(key, ours, theirs)));
+            merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {
+                merger.unless_laxer(theirs.values.is_empty(), |merger| _ = merger.sensitive(key, ours, theirs));
+            }));
         }
         for (key, default, stricter) in TRUST_FLAGS {
             let rank = |side: &SectionSettings| side.flag(key).unwrap_or(default) == stricter;
@@ -62,9 +64,11 @@ impl Editable for StoredSection {
         }
         for (key, keys) in UNANIMOUS {
             merged.extend(merge_keys(&mut sides, keys, |ours, theirs| {
-                if merger.sensitive(key, ours, theirs) {
-                    ours.values.remove(key);
-                }
+                merger.unless_laxer(!ours.values.contains_key(key), |merger| {
+                    if merger.sensitive(key, ours, theirs) {
+                        ours.values.remove(key);
+                    }
+                });
             }));
         }
         for key in ["groups", "realms"] {

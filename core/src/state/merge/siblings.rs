@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::history::{History, Unit};
+use super::history::{History, Unit, Units};
 use super::rules::{Rivals, Side};
 use super::{Combined, Editable, changed_fields, changed_units, combine, is_usable};
 use crate::codec;
@@ -151,7 +151,12 @@ pub(in crate::state) fn merge_section(cell: &Cell<Value>, removals: u32) -> Opti
 /// Adds the history to a new value, which the write `dot` stores in place of `versions`.
 fn stamp<T: Editable>(versions: &Versions<'_>, context: &[Dot], value: &Value, dot: Dot) -> Option<Value> {
     let (mut new, values) = (decode::<T>(value)?, decode_all::<T>(versions).unwrap_or_default());
-    let base = fold(versions, &values).map(|(merged, history)| (merged.value, history)).or_else(|| {
+    // Keeping the merged value of a conflict is a choice too, which a concurrent resolution must not override.
+    let resolve = |(merged, history): (Combined<T>, History)| {
+        let resolved = Units(merged.conflicts.iter().map(|field| Unit::of(field, None)).collect());
+        (merged.value, history.record(&resolved, dot))
+    };
+    let base = fold(versions, &values).map(resolve).or_else(|| {
         let writes = Vec::from_iter(versions.iter().map(|version| version.dot));
         Some((values.last()?.clone(), History::new(context, Unit::ALL, &writes)))
     });
@@ -166,11 +171,18 @@ fn stamp<T: Editable>(versions: &Versions<'_>, context: &[Dot], value: &Value, d
     Some(history.attach(value, dot))
 }
 
-/// The merged value, with the conflicting fields of one version. `None` if that is not a usable value.
+/// One version, with every merged field that neither conflicts nor makes it unsafe.
 fn prefer<T: Editable>(versions: &Versions<'_>, version: &Value) -> Option<Value> {
-    let (values, chosen) = (decode_all::<T>(versions)?, decode::<T>(version)?);
+    let (values, mut result) = (decode_all::<T>(versions)?, decode::<T>(version)?);
     let (merged, _) = fold(versions, &values)?;
-    let mut choose = |field: &str, _| if merged.conflicts.contains(field) { Side::Ours } else { Side::Theirs };
-    let Combined { value, has_rivals, .. } = combine(&chosen, &merged.value, Rivals::Ours, &mut choose);
-    Value::edit(&value, version).ok().filter(|_| !has_rivals && is_usable(&value, &Vec::from_iter(&values)))
+    let fields = &changed_fields(&result, &merged.value) - &merged.conflicts;
+    // A field may become safe only after another one.
+    for next in fields.iter().chain(&fields) {
+        let mut choose = |field: &str, _| if field == next { Side::Theirs } else { Side::Ours };
+        let Combined { value, has_rivals, .. } = combine(&result, &merged.value, Rivals::Ours, &mut choose);
+        if !has_rivals && is_usable(&value, &Vec::from_iter(&values)) {
+            result = value;
+        }
+    }
+    Value::edit(&result, version).ok()
 }

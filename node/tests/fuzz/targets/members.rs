@@ -184,11 +184,9 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
-    let values = values.chain(imported_hashes());
-    let values = values.chain(imported_identity());
+    let values = values.chain(imported_hashes()).chain(imported_identity());
     let marker = symbolon_core::state::ImportMarker { key: Some("eva".into()), sub: Some(sub), email_hash: Some(7) };
-    let values = values.chain([of(&marker)]);
-    values.zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+    values.chain([of(&marker)]).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 
 /// The values of the collections for policies, in the order of [`MEMBERS`].

@@ -73,6 +73,10 @@ fn note(StepNote { code, subject }: &StepNote) -> String {
                 "the current {subject} stays, because the last applied value is unknown; --overwrite applies the files"
             );
         }
+        "suspended" => {
+            return "is skipped, because conflicting edits have suspended it; choose a version in the console"
+                .to_owned();
+        }
         "not_deleted" => return "no longer in the files; --delete deletes it".to_owned(),
         "has_members" => return "still has members; --delete --overwrite deletes it anyway".to_owned(),
         "secret_generated" => {
