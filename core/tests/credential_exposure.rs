@@ -186,3 +186,66 @@ fn promotion_by_hand_accepts_the_credentials_for_that_role_and_requires_the_gran
     cluster.ask(0, by_hand(ADMINS)).expect("she exists");
     assert!(is_admin(&cluster));
 }
+
+const ADDRESS: &str = "eva@example.org";
+
+fn set_address() -> EditUser {
+    EditUser { name: "eva".into(), profile: json!({ "email": ADDRESS, "email_verified": true }), password: None }
+}
+
+#[test]
+fn mailed_links_do_not_work_for_an_administrator_whose_role_is_withheld() {
+    let mut cluster = cluster();
+    cluster.ask(0, set_address()).expect("she exists");
+    reset(&mut cluster, hal(), None);
+    let forgot = || ForgotPasswordForApp { typed: "eva".into(), app: None };
+    let mailed = cluster.ask(0, forgot()).expect("she has no role");
+    promote_by_apply(&mut cluster);
+    assert!(cluster.ask(0, forgot()).is_none());
+    let link = mailed.link.address.rsplit('/').next().expect("a value").to_owned();
+    let form = UseLink { link: link.into(), user: "eva".into(), session: None, password: PASSWORD.to_owned().into() };
+    assert!(cluster.ask(0, form).is_err() && !is_admin(&cluster));
+}
+
+#[test]
+fn account_with_a_withheld_role_is_protected_but_cannot_act() {
+    let mut cluster = cluster();
+    reset(&mut cluster, hal(), None);
+    promote_by_apply(&mut cluster);
+    let token = token(&mut cluster, &[]);
+    let edit = EditUser { name: "eva".into(), profile: json!({}), password: Some(Password::Hash("hash".into())) };
+    assert!(cluster.ask(0, OnBehalfOf(token.clone(), edit)).is_err());
+    assert!(cluster.ask(0, OnBehalfOf(token, set_address())).is_err());
+    let view = &cluster.nodes[0].view;
+    assert!(!view.may_let_in("hal", "eva") && !view.may_let_in("eva", "hal"));
+}
+
+#[test]
+fn promotion_by_hand_does_not_accept_an_exposed_address() {
+    let mut cluster = cluster();
+    let token = token(&mut cluster, &[]);
+    cluster.ask(0, OnBehalfOf(token, set_address())).expect("she has no role");
+    cluster.ask(0, by_hand("helpdesk")).expect("she exists");
+    assert!(cluster.nodes[0].view.is_helper("eva"));
+    reset(&mut cluster, Actor::User(USER.into()), Some(ADDRESS));
+    assert!(!cluster.nodes[0].view.is_helper("eva"));
+}
+
+#[test]
+fn acceptance_ends_with_the_membership() {
+    for by_mapping in [false, true] {
+        let mut cluster = cluster();
+        reset(&mut cluster, hal(), None);
+        cluster.ask(0, by_hand(ADMINS)).expect("she exists");
+        assert!(is_admin(&cluster));
+        cluster.ask(0, SetMembership { belongs: false, ..by_hand(ADMINS) }).expect("she exists");
+        cluster.run_ms(2_000);
+        if by_mapping {
+            at_provider(&mut cluster, 0, "eva", "it");
+            assert!(cluster.nodes[0].view.credential("eva").is_none());
+        } else {
+            promote_by_apply(&mut cluster);
+            assert!(!is_admin(&cluster));
+        }
+    }
+}

@@ -1,7 +1,7 @@
 //! All members apply the same role groups: adoption, joining, changes and conflicts.
 
 use serde_json::json;
-use symbolon_core::admin::{EditGroup, SetMembership, SetRoleGroups};
+use symbolon_core::admin::{DeleteGroup, EditGroup, SetMembership, SetRoleGroups};
 use symbolon_core::config::Config;
 use symbolon_core::state::{Capability, RoleGroups};
 use symbolon_core::testkit::USER;
@@ -85,6 +85,7 @@ fn change_requires_an_administrator_and_current_builds() {
     cluster.ask(0, change()).expect("all members apply it");
     cluster.run_ms(2_000);
     assert_eq!(cluster.nodes[1].view.admin_group(), "owners");
+    assert!(cluster.ask(1, DeleteGroup { name: "owners".into() }).is_err());
     configure(&mut cluster, 1, downgrade);
     assert!(cluster.alarms(0).contains(&"outdated_node"));
 }
@@ -101,4 +102,20 @@ fn new_node_copies_the_groups_and_keeps_them_without_its_peer() {
     cluster.kill(0);
     configure(&mut cluster, 1, |_| {});
     assert_eq!(cluster.nodes[1].view.helper_group(), "helpdesk");
+}
+
+#[test]
+fn change_of_the_administrator_group_survives_concurrent_changes_of_the_help_desk_group() {
+    let mut cluster = pair();
+    cluster.split(0, 1, true);
+    cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+    cluster.ask(0, SetMembership { user: USER.into(), group: "owners".into(), belongs: true }).expect("a user");
+    cluster
+        .ask(0, SetRoleGroups { admin_group: Some("owners".into()), helper_group: None })
+        .expect("it has a member");
+    assert!(set_helpers(&mut cluster, 1, "one") && set_helpers(&mut cluster, 1, "two"));
+    cluster.split(0, 1, false);
+    cluster.run_ms(60_000);
+    assert!(cluster.nodes.iter().all(|node| node.view.admin_group() == "owners"));
+    assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec!["two"; 2], vec!["role_groups"]));
 }

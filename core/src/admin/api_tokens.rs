@@ -138,7 +138,7 @@ fn eligible_owner(state: &View, user: &str, role: TokenRole) -> Result<TokenOwne
         _ if state.user(user).is_some_and(|user| user.is_disabled) => {
             format!("{user} is disabled: enable the user first")
         }
-        TokenRole::HelpDesk if !state.has_role(user) => {
+        TokenRole::HelpDesk if !state.has_effective_role(user) => {
             format!("{user} is neither an administrator nor a help desk member, so cannot own an API token")
         }
         TokenRole::Admin | TokenRole::ReadOnly if !state.is_admin(user) => {

@@ -85,6 +85,12 @@ impl Decision for DeleteGroup {
             Some(group) if group.protected == Some(true) => {
                 Refusal::Protected { what: "group", name: self.name.clone() }
             }
+            Some(_) if self.name == on.state.admin_group() && on.state.role_revision(0).is_some() => {
+                Refusal::invalid(
+                    "group",
+                    "the administrator group cannot be deleted: first choose another one with `symbolon group roles`",
+                )
+            }
             Some(_) => {
                 let mut changes = vec![Change::remove::<Group>(&self.name)];
                 changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));

@@ -34,13 +34,16 @@ impl Decision for SetRoleGroups {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         let (state, [admin, helper]) = (on.state, self.keys(on.state));
-        let revision = state.stored_role_groups().next().map(|stored| stored.revision);
-        let is_same = |stored: &RoleGroups| stored.admin_group == admin && stored.helper_group == helper;
-        if revision.is_some() && state.stored_role_groups().all(is_same) {
+        let differs = |role: usize| {
+            let key = [admin, helper][role];
+            key != [state.admin_group(), state.helper_group()][role]
+                || state.stored_role_groups().any(|stored| stored.keys()[role] != key)
+        };
+        if state.stored_role_groups().next().is_some() && !differs(0) && !differs(1) {
             return Ok(((), Vec::new()));
         }
         let nodes = Vec::from_iter(state.members_without(Capability::ROLE_GROUPS)).join(", ");
-        if !nodes.is_empty() && revision.unwrap_or_default() == 0 {
+        if !nodes.is_empty() && state.role_revision(0).is_none() {
             let problem = format!(
                 "these nodes run a version without cluster-wide role groups: {nodes}. Upgrade them first, or expel \
                  those that no longer exist"
@@ -48,8 +51,9 @@ impl Decision for SetRoleGroups {
             return Err(Refusal::invalid("nodes", problem).into());
         }
         check(state, admin, helper)?;
-        let revision = revision.unwrap_or_default().saturating_add(1);
-        let groups = RoleGroups { admin_group: admin.to_owned(), helper_group: helper.to_owned(), revision };
+        let next = |role| state.role_revision(role).unwrap_or_default().saturating_add(u32::from(differs(role)));
+        let revisions = Some([0, 1].map(next));
+        let groups = RoleGroups { admin_group: admin.to_owned(), helper_group: helper.to_owned(), revisions };
         Ok(((), vec![Change::put(RoleGroups::ID, &groups)?]))
     }
 }

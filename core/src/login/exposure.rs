@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use crate::ask::{Actor, Change, Revocation};
 use crate::fault::Invalid;
 use crate::state::{
-    Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Passkey, Permission, Profile, Sub,
-    TokenGrant, TotpKey, UpstreamIdentity, Value, View,
+    Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Membership, Passkey, Permission, Profile,
+    Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
 };
 
 /// Who controls the way in which a credential is set.
@@ -68,12 +68,11 @@ impl Channel {
                 Channel::Lesser | Channel::ExposedMailbox => true,
             };
             let record = records.entry(user.to_owned()).or_insert(pending.unwrap_or(stored).unwrap_or_default());
-            edit.apply(record, is_exposed);
-            match self {
-                Channel::Lesser => record.accepted.clear(),
-                Channel::ExposedMailbox => record.accepted.retain(|group| state.is_member(user, group)),
-                Channel::Trusted | Channel::Session => {}
+            // An acceptance does not extend to a credential that is exposed after the accepted ones were replaced.
+            if self == Channel::Lesser || !record.has_credential() {
+                record.accepted.clear();
             }
+            edit.apply(record, is_exposed);
         }
         for (user, record) in records {
             let sub = pending::<Sub>(changes, &user).flatten().or_else(|| state.get(&user).copied());
@@ -145,10 +144,24 @@ pub(crate) fn amend(state: &View, user: &str, changes: &mut Vec<Change>, edit: i
 
 /// Records that an administrator adds a user to a group by hand.
 pub(crate) fn accept(state: &View, user: &str, group: &str, changes: &mut Vec<Change>) {
-    if state.confers_role(group) {
-        // Credentials that are accepted for an administrator are also accepted for the help desk.
-        let groups = [group, state.helper_group()].map(str::to_owned);
-        amend(state, user, changes, |record| record.accepted.extend(groups));
+    if state.confers_role(group) && state.exposure(user).is_some_and(|record| record.has_credential()) {
+        amend(state, user, changes, |record| _ = record.accepted.insert(group.to_owned()));
+    }
+}
+
+/// Removes the acceptance of each membership that `changes` end. A membership can also end in a merge or on an older
+/// build, so a new one discards the acceptance that its predecessor has left.
+pub(crate) fn end_acceptances(state: &View, changes: &mut Vec<Change>) {
+    let affected = |change: &Change| {
+        let cell = change.cell().filter(|cell| cell.collection == Membership::COLLECTION)?;
+        let (user, group) = Membership::parse(&cell.id)?;
+        let is_accepted = state.stored_exposure(user)?.accepted.contains(group);
+        is_accepted.then(|| (user.to_owned(), matches!(change, Change::Remove(_)).then(|| group.to_owned())))
+    };
+    let users: Vec<_> = changes.iter().filter_map(affected).collect();
+    for (user, left) in users {
+        // `amend` starts from a record without the acceptances of former memberships.
+        amend(state, &user, changes, |record| record.accepted.retain(|group| Some(group) != left.as_ref()));
     }
 }
 

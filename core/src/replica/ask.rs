@@ -12,7 +12,7 @@ use crate::ask::{
     WriteConcern,
 };
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
-use crate::login::exposure::Channel;
+use crate::login::exposure::{Channel, end_acceptances};
 use crate::mutants::{self, Mutant};
 use crate::state::{Activity, LookupQuorum, MissingData, View, WriteKind};
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
@@ -115,6 +115,7 @@ impl Replica {
         match outcome {
             Outcome::Done { answer, mut changes } => {
                 Channel::Session.record(&state, &mut changes);
+                end_acceptances(&state, &mut changes);
                 self.carry_out(call, &asked, answer, changes);
             }
             Outcome::Missing(wanted, answer) if asked.known.is_nowhere(&wanted) => {

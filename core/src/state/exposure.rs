@@ -30,7 +30,8 @@ pub struct Exposure {
     /// Email addresses. An address withholds no role, but a credential that is set through it does.
     #[n(4)]
     pub addresses: BTreeSet<String>,
-    /// The role groups to which an administrator has added the user by hand despite this record.
+    /// The role groups to which an administrator has added the user by hand despite this record. An entry ends with
+    /// the membership.
     #[n(5)]
     pub accepted: BTreeSet<String>,
 }
@@ -70,6 +71,13 @@ impl Exposure {
 impl View {
     /// What a lesser role could have chosen for a user; `None` if there is nothing.
     pub fn exposure(&self, user: &str) -> Option<Exposure> {
+        let mut record = self.stored_exposure(user)?;
+        record.accepted.retain(|group| self.is_member(user, group));
+        Some(record)
+    }
+
+    /// The user's record, including acceptances whose membership has ended.
+    pub(crate) fn stored_exposure(&self, user: &str) -> Option<Exposure> {
         self.cell(Exposure::COLLECTION, user).filter(|_| self.knows(Exposure::COLLECTION))?;
         let all = self.all_of_person::<Exposure>(*self.get::<Sub>(user)?, user);
         all.filter_map(|sibling| sibling.value.read().cloned()).reduce(Exposure::merge)
@@ -77,7 +85,10 @@ impl View {
 
     /// Whether the user's credentials keep membership in this role group from taking effect.
     pub fn withholds_role(&self, user: &str, group: &str) -> bool {
-        self.exposure(user).is_some_and(|exposure| exposure.has_credential() && !exposure.accepted.contains(group))
+        // Credentials that are accepted for an administrator are also accepted for the help desk.
+        let covers =
+            |accepted: &String| accepted == group || (accepted == self.admin_group() && group == self.helper_group());
+        self.exposure(user).is_some_and(|exposure| exposure.has_credential() && !exposure.accepted.iter().any(covers))
             && !mutants::on(Mutant::LesserCredentialGainsRole)
     }
 

@@ -245,7 +245,7 @@ impl View {
     /// Returns true if `maker` may create a sign-in link for `person`. Helpers may do so only for people who are neither helpers nor
     /// administrators, since they could otherwise become administrators.
     pub fn may_let_in(&self, maker: &str, person: &str) -> bool {
-        self.is_admin(maker) || (self.is_helper(maker) && !self.is_admin(person) && !self.is_helper(person))
+        self.is_admin(maker) || (self.is_helper(maker) && !self.has_role(person))
     }
 
     /// The writes that added a user to a group and are still in effect. Leaving and rejoining the group gives others.

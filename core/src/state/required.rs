@@ -40,7 +40,7 @@ impl View {
     fn ignores_role_groups(&self, record: &NodeRecord) -> bool {
         !record.capabilities.contains(&Capability::ROLE_GROUPS)
             && record.node != self.identity.node
-            && self.stored_role_groups().any(|groups| groups.revision > 0)
+            && self.stored_role_groups().any(|groups| groups.revisions.is_some())
     }
 
     /// Whether the cluster serves Keycloak realms, whose apps would receive the wrong issuer from a peer's build.

@@ -24,10 +24,10 @@ pub struct RoleGroups {
     /// The key of the help desk group. Empty if there is none.
     #[n(1)]
     pub helper_group: String,
-    /// How often administrators have changed the groups. The highest number wins, so a node that stores the announced
-    /// groups never undoes a change.
+    /// How often administrators have changed each of the two groups. `None` if a node has stored the announced groups,
+    /// which never undoes a change.
     #[n(2)]
-    pub revision: u32,
+    pub revisions: Option<[u32; 2]>,
 }
 
 /// Why the role groups need an operator's attention.
@@ -45,7 +45,7 @@ impl RoleGroups {
     /// The ID of the only cell of the collection.
     pub const ID: &str = "cluster";
 
-    fn keys(&self) -> [&str; 2] {
+    pub(crate) fn keys(&self) -> [&str; 2] {
         [&self.admin_group, &self.helper_group]
     }
 }
@@ -82,12 +82,24 @@ impl View {
     }
 
     fn role_keys(&self) -> [&str; 2] {
-        let Some(stored) = self.stored_role_groups().map(RoleGroups::keys).min() else {
+        // After concurrent changes, one administrator group must remain so that the conflict can be resolved.
+        let (Some(admin), Some(helper)) = (self.latest_role_keys(0).min(), self.latest_role_keys(1).next()) else {
             return self.agreed_role_keys().unwrap_or(self.configured_role_keys());
         };
-        // After concurrent changes, one administrator group must remain so that the conflict can be resolved.
-        let is_unanimous = self.stored_role_groups().all(|other| other.helper_group == stored[1]);
-        [stored[0], if is_unanimous { stored[1] } else { "" }]
+        [admin, if self.latest_role_keys(1).all(|other| other == helper) { helper } else { "" }]
+    }
+
+    /// The highest revision of the administrator group (0) or the help desk group (1).
+    pub(crate) fn role_revision(&self, role: usize) -> Option<u32> {
+        self.stored_role_groups().filter_map(|groups| Some(groups.revisions?[role])).max()
+    }
+
+    /// The keys that are stored for a role with its highest revision.
+    fn latest_role_keys(&self, role: usize) -> impl Iterator<Item = &str> {
+        let revision = self.role_revision(role);
+        let latest =
+            self.stored_role_groups().filter(move |groups| groups.revisions.map(|all| all[role]) == revision);
+        latest.map(move |groups| groups.keys()[role])
     }
 
     fn configured_role_keys(&self) -> [&str; 2] {
@@ -110,13 +122,13 @@ impl View {
         records.map(|record| &**record).filter(|record| is_established(record))
     }
 
-    /// The stored values with the highest revision. There are several after concurrent writes.
+    /// The values that administrators have stored, or else those of nodes. There are several after concurrent writes.
     pub(crate) fn stored_role_groups(&self) -> impl Iterator<Item = &RoleGroups> {
         let cell =
             self.cell(RoleGroups::COLLECTION, RoleGroups::ID).filter(|_| self.supports(Capability::ROLE_GROUPS));
         let all = move || cell.into_iter().flat_map(Cell::siblings).filter_map(|it| it.value.read::<RoleGroups>());
-        let revision = all().map(|groups| groups.revision).max();
-        all().filter(move |groups| Some(groups.revision) == revision)
+        let is_chosen = all().any(|groups| groups.revisions.is_some());
+        all().filter(move |groups| groups.revisions.is_some() == is_chosen)
     }
 
     /// The groups for this node's record. `None` if the node is new, or its options name no valid group.
@@ -127,7 +139,7 @@ impl View {
             && !self.nodes.get(&self.identity.node).is_some_and(|own| is_established(own))
             && (awaits_record || self.ids(Sub::COLLECTION, "").next().is_none());
         let [admin_group, helper_group] = self.role_keys().map(str::to_owned);
-        let groups = RoleGroups { admin_group, helper_group, revision: 0 };
+        let groups = RoleGroups { admin_group, helper_group, revisions: None };
         (self.supports(Capability::ROLE_GROUPS) && !is_new && groups.check().is_ok()).then_some(groups)
     }
 

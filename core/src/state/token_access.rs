@@ -182,7 +182,7 @@ impl View {
             |test: fn(&View, &str) -> bool| self.token_versions(id).all(|one| test(self, &one.owner.user));
         let owner_role = match all_owners(View::is_admin) {
             true => Some(TokenRole::Admin),
-            false => all_owners(View::has_role).then_some(TokenRole::HelpDesk),
+            false => all_owners(View::has_effective_role).then_some(TokenRole::HelpDesk),
         };
         let (name, owner) = (token.name.clone(), token.owner.user.clone());
         Some(TokenAccess {
@@ -195,8 +195,19 @@ impl View {
         })
     }
 
-    /// Whether a user is an administrator or a help desk member.
+    /// Whether a user belongs to a role group, even if the role is withheld. This decides how the account is protected;
+    /// [`View::is_admin`] and [`View::is_helper`] decide what the user may do.
     pub fn has_role(&self, user: &str) -> bool {
+        self.is_in_admin_group(user) || self.is_member(user, self.helper_group())
+    }
+
+    /// Whether a user belongs to the administrator group, even if the role is withheld.
+    pub fn is_in_admin_group(&self, user: &str) -> bool {
+        self.is_member(user, self.admin_group())
+    }
+
+    /// Whether a user may act as an administrator or for the help desk.
+    pub(crate) fn has_effective_role(&self, user: &str) -> bool {
         self.is_admin(user) || self.is_helper(user)
     }
 

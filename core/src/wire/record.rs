@@ -143,7 +143,7 @@ fn write_numbers(e: &mut Enc<'_>, key: u8, mut numbers: impl ExactSizeIterator<I
 fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
     tuple(d, 2)?;
     let admin_group = text(d, MAX_ID_BYTES)?.to_owned();
-    Ok(RoleGroups { admin_group, helper_group: text(d, MAX_ID_BYTES)?.to_owned(), revision: 0 })
+    Ok(RoleGroups { admin_group, helper_group: text(d, MAX_ID_BYTES)?.to_owned(), revisions: None })
 }
 
 fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> Step {

@@ -94,7 +94,7 @@ impl Letter {
     pub(super) fn check_mailbox(&self, view: &View) -> Result<(), Stop<LinkFault>> {
         let is_bound = !mutants::on(Mutant::LinkOutlivesAddress);
         let Some(mailed_to) = &self.mailed_to else { return Ok(()) };
-        if view.is_admin(&self.user) && !mutants::on(Mutant::MailedLinkOpensAdministrator) {
+        if view.is_in_admin_group(&self.user) && !mutants::on(Mutant::MailedLinkOpensAdministrator) {
             return Err(LinkFault::Void.into());
         }
         // Older builds change an address without writing a cutoff, so the address itself is compared as well.

@@ -48,7 +48,7 @@ impl Act {
         let view = console.view();
         match self {
             Act::MakeAdministrator | Act::ResetFactors => console.must_be_fresh(),
-            Act::Enable if view.is_admin(user) || view.is_helper(user) => console.must_be_fresh(),
+            Act::Enable if view.has_role(user) => console.must_be_fresh(),
             Act::Disable | Act::Enable | Act::Delete | Act::EndSessions | Act::Dismiss => Ok(()),
         }
     }
