@@ -9,11 +9,13 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use symbolon_api::nodes::{self, KnownNode, NodeList};
+use symbolon_api::readiness::Condition;
 use symbolon_api::status::{ClusterStatus, NodeStatus};
 use symbolon_core::admin::{PeerInfo, PinPeer, Terms};
 use symbolon_core::admission;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::crypto::{ml_kem_from_spki_der, p256_from_spki_der};
+use symbolon_core::state::{Membership, View};
 
 use super::members::membership_status;
 use super::recovery::Introducer;
@@ -115,10 +117,23 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
         now,
         issuer,
         nodes,
-        warnings: [crate::settings::cluster_warnings(&view), ops::conflicts::warnings(&view)].concat(),
+        warnings: [crate::settings::cluster_warnings(&view), ops::conflicts::warnings(&view), role_warnings(&view)]
+            .concat(),
         name_conflicts: super::names::conflicts(&view),
     })
     .into_response()
+}
+
+/// One warning for each user whose role is withheld.
+fn role_warnings(view: &View) -> Vec<Condition> {
+    let groups = [view.admin_group(), view.helper_group()];
+    let users: BTreeSet<&str> =
+        view.memberships_in(&groups).filter_map(Membership::parse).map(|(user, _)| user).collect();
+    let describe = |user| Condition {
+        name: "role_withheld".into(),
+        detail: format!("exposed credentials withhold the role of {user}: run `symbolon user reset` on a node"),
+    };
+    users.into_iter().filter(|user| view.has_withheld_role(user)).map(describe).collect()
 }
 
 async fn seed(
