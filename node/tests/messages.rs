@@ -43,6 +43,7 @@ const PARTLY_SHOWN: &[&str] = &[
 const FOR_PROGRAMS: &[&str] = &[
     "node/server/src/http/apps/forward_auth/response.rs",
     "core/src/apps/ldap/",
+    "core/src/state/merge/history.rs",
     "node/server/src/http/login/browsers.rs",
     "node/server/src/http/peer/gossip.rs",
     "node/server/src/http/peer/join.rs",

@@ -10,7 +10,9 @@ use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, Us
 use crate::login::Session;
 use crate::login::exposure::Channel;
 use crate::mutants::{self, Mutant};
-use crate::state::{CellId, Guard, Kind, Permission, Rejection, TokenDenial, TokenGrant, TokenRole, View, WriteKind};
+use crate::state::{
+    CellId, Guard, Kind, Permission, Rejection, StatementKind, TokenDenial, TokenGrant, TokenRole, View, WriteKind,
+};
 use crate::time::Wall;
 
 /// The caller of an administrative request.
@@ -105,7 +107,7 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
         return Ok(());
     }
     let needed = permissions_for(before.state, changes);
-    match changes.iter().all(|change| matches!(change, Change::Pin(_))) {
+    match changes.iter().all(|change| matches!(change, Change::Pin(_) | Change::Say(StatementKind::Admit, ..))) {
         // The administrators of a joining node's users file may introduce peers before that file is imported.
         true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed),
         false => principal.require(before.state, before.now.wall, &needed),

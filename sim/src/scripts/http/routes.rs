@@ -160,6 +160,8 @@ const ACCOUNT: &[Row] = &[
 
 const CONSOLE: &[Row] = &[
     ("GET", "/ui/overview", Admin, ""),
+    ("GET", "/ui/conflicts", Admin, ""),
+    ("POST", "/ui/conflicts", FreshAdmin, "version=merged"),
     ("GET", "/ui/events", Admin, ""),
     ("GET", "/ui/nodes", Admin, ""),
     ("GET", "/ui/nodes/replication", Admin, ""),
