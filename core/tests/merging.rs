@@ -83,7 +83,8 @@ struct Case {
 /// Each field is edited concurrently with `other`, in both orders. Each list also gets additions and removals on three
 /// nodes, in a seeded order.
 fn cases(schema: &Value, base: &Value, other: &str) -> Vec<Case> {
-    let (mut cases, mut initial, fields) = (Vec::new(), base.clone(), schema["properties"].as_object().unwrap());
+    let (mut cases, mut initial, fields) =
+        (Vec::new(), base.clone(), schema["properties"].as_object().expect("a struct"));
     for (field, _) in fields.iter().filter(|(field, schema)| sample(field, schema).1) {
         initial[field] = list(field, "ab");
     }
@@ -117,9 +118,10 @@ fn cases(schema: &Value, base: &Value, other: &str) -> Vec<Case> {
 
 fn check<T: Member>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
     let mut cluster = Cluster::of(3);
-    let put = |id: usize, value: &Value| Change::put(id.to_string(), &parse(value)).unwrap();
-    let create =
-        |(id, case): (usize, &Case)| [put(id, &case.initial), Change::put(id.to_string(), &Sub([1; 16])).unwrap()];
+    let put = |id: usize, value: &Value| Change::put(id.to_string(), &parse(value)).expect("a valid value");
+    let create = |(id, case): (usize, &Case)| {
+        [put(id, &case.initial), Change::put(id.to_string(), &Sub([1; 16])).expect("a valid value")]
+    };
     cluster.ask(0, Write(cases.iter().enumerate().flat_map(create).collect()));
     isolate(&mut cluster, true);
     for node in 0..3 {
@@ -134,7 +136,7 @@ fn check<T: Member>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Valu
     cluster.reboot(2);
     for (id, case) in cases.iter().enumerate() {
         let [mut merged, second, rebooted] =
-            [0, 1, 2].map(|node| show(view(&cluster, node).get::<T>(&id.to_string()).unwrap()));
+            [0, 1, 2].map(|node| show(view(&cluster, node).get::<T>(&id.to_string()).expect("it exists")));
         assert_eq!([&merged, &merged], [&second, &rebooted]);
         merged
             .as_object_mut()
@@ -149,7 +151,7 @@ fn check<T: Member>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Valu
 }
 
 fn parse<T: DeserializeOwned>(value: &Value) -> T {
-    serde_json::from_value(value.clone()).unwrap()
+    serde_json::from_value(value.clone()).expect("a valid sample")
 }
 
 fn check_object<T: Member + Serialize + DeserializeOwned + schemars::JsonSchema>(base: &Value, other: &str) {
@@ -192,7 +194,7 @@ fn every_kind_of_setting_survives_and_no_removed_grant_returns() {
 
 fn edit(cluster: &mut Cluster, node: usize, id: &str, profile: Value) {
     cluster.run_ms(10);
-    cluster.ask(node, EditClient { id: id.into(), profile }).unwrap();
+    cluster.ask(node, EditClient { id: id.into(), profile }).expect("a valid edit");
 }
 
 #[test]
