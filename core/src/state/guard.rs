@@ -144,6 +144,9 @@ pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'stat
 fn guarded_part(state: &View, user: &str, record: &Ownership) -> Option<Ownership> {
     let mut part = Ownership { listed_as: None, ..record.clone() };
     part.applied.get_or_insert_default();
+    if let Some(Profile { email, email_verified, protected, .. }) = record.applied() {
+        part.set_applied(&Profile { email, email_verified, protected, ..Profile::default() });
+    }
     part.fields.retain(|field| GUARDED_FIELDS.contains(&field.as_str()));
     part.granted.retain(|group| affects_role(state, user, group));
     part.withdrawn.retain(|group| affects_role(state, user, group));
