@@ -30,11 +30,15 @@ fn edited(fields: &Value) -> Vec<&str> {
 }
 
 impl HttpNode {
+    fn is_recent(&self, browser: &Browser) -> bool {
+        let session = browser.session(&self.probe());
+        session.is_some_and(|session| self.now_s() + MINUTE_S < session.authenticated.seconds() + FRESH_S)
+    }
+
     /// The administrator's browser, with a recent sign-in.
     pub(super) async fn console_browser(&self) -> Result<Browser> {
         let browser = self.browsers.borrow().console.clone();
-        let session = browser.session(&self.probe());
-        if session.is_some_and(|session| self.now_s() + MINUTE_S < session.authenticated.seconds() + FRESH_S) {
+        if self.is_recent(&browser) {
             return Ok(browser);
         }
         let browser = self.sign_in_as(Browser::default(), USER, PASSWORD).await?;
@@ -42,10 +46,10 @@ impl HttpNode {
         Ok(browser)
     }
 
-    /// The administrator's script. Its session needs no recent sign-in.
+    /// The administrator's script, with a recent sign-in.
     async fn admin_script(&self) -> Result<Browser> {
         let script = self.browsers.borrow().script.clone();
-        if script.session(&self.probe().later(MINUTE_S)).is_some() {
+        if self.is_recent(&script) {
             return Ok(script);
         }
         let script = self.sign_in_as(Browser::script(), USER, PASSWORD).await?;
