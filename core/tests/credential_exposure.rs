@@ -7,7 +7,7 @@ use serde_json::json;
 use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
 use symbolon_core::admin::*;
 use symbolon_core::ask::{Actor, Context, Known};
-use symbolon_core::config::{Config, Upstream};
+use symbolon_core::config::{Config, Policies, TwoFactorScope, Upstream};
 use symbolon_core::login::*;
 use symbolon_core::state::{ObjectKind, TokenGrant, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
@@ -115,6 +115,8 @@ fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition(
             at_provider(&mut cluster, 1, "eva", "it");
             heal(&mut cluster);
             assert!(cluster.nodes.iter().all(|node| !node.view.is_admin("eva")));
+            let policies = Policies { two_factor: TwoFactorScope::Administrators, ..Policies::default() };
+            assert!(policies.covers(&cluster.nodes[0].view, "eva"), "apps still receive the group");
         }
         let own = at_provider(&mut cluster, 0, "eva", "it");
         assert!(is_admin(&cluster) && cluster.nodes[0].view.credential("eva").is_none());

@@ -137,7 +137,7 @@ impl Policies {
     pub fn covers(&self, view: &View, user: &str) -> bool {
         let by_role = match self.two_factor {
             TwoFactorScope::Off => false,
-            TwoFactorScope::Administrators => view.is_admin(user) || view.is_helper(user),
+            TwoFactorScope::Administrators => view.has_role(user),
             TwoFactorScope::Everyone => true,
         };
         by_role || self.two_factor_groups.iter().any(|group| view.is_member(user, view.group_key(group)))
