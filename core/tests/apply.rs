@@ -477,7 +477,11 @@ fn first_run_after_an_upgrade_applies_edits_unless_the_object_has_changed() {
         let older = Ownership { applied: None, ..world.view.get::<Ownership>(&id).unwrap().clone() };
         world.put_value(Ownership::COLLECTION, &id, Value::of(&older).unwrap());
         make(&mut world, &EditUser { name: "eva".into(), profile: json!({ "email": outside }), password: None });
-        assert_eq!(apply(&mut world, &files("b@example.org"), "other") == ["stricter_kept"], outside == expected);
+        if outside == expected {
+            assert_eq!(plan(&world, &files("b@example.org"), "other").problems.len(), 1);
+        } else {
+            apply(&mut world, &files("b@example.org"), "other");
+        }
         assert_eq!(world.view.user("eva").unwrap().profile.email.as_deref(), Some(expected));
     }
 }

@@ -239,6 +239,21 @@ fn resolving_an_unsafe_merge_keeps_the_other_restrictions() {
 }
 
 #[test]
+fn correction_of_a_conflict_survives_an_edit_of_another_field() {
+    let mut cluster = Cluster::of(3);
+    let id = cluster.create_client(0);
+    for (name, other) in
+        [("One", json!({ "client_name": "Two" })), ("Corrected", json!({ "consent_required": true }))]
+    {
+        isolate(&mut cluster, true);
+        edit(&mut cluster, 0, &id, json!({ "client_name": name }));
+        edit(&mut cluster, 1, &id, other);
+        isolate(&mut cluster, false);
+    }
+    assert_eq!(view(&cluster, 2).get::<Client>(&id).unwrap().name, "Corrected");
+}
+
+#[test]
 fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
     let mut cluster = Cluster::of(3);
     let current = Config::clone(&view(&cluster, 0).config);

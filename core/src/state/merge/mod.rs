@@ -99,6 +99,10 @@ pub(crate) fn keep_protective_changes<T: Editable>(applied: Option<&T>, wanted: 
     [Side::Both, Side::Theirs].into_iter().find_map(|otherwise| {
         let mut choose = |_: &str, unit| if edited.touch(unit) { Side::Ours } else { otherwise };
         let Combined { value, has_rivals, .. } = combine(wanted, current, Rivals::Theirs, &mut choose);
+        // Without the last applied value, a replacement in the files looks the same as one outside them.
+        if applied.is_none() && value != combine(wanted, current, Rivals::Ours, &mut |_, _| Side::Both).value {
+            return None;
+        }
         // An invalid value in the files is reported by the request that stores it.
         (!has_rivals && (is_usable(&value, &[wanted, current]) || wanted.check().is_err())).then_some(value)
     })

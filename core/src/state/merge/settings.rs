@@ -11,7 +11,8 @@ use crate::state::settings_merge::{TRUST_FLAGS, UNANIMOUS};
 use crate::state::{ClusterPolicies, SectionSettings, SettingValue, StoredSection};
 
 /// The keys that neither grant access nor depend on the server.
-const COSMETIC: [&str; 11] = [
+const COSMETIC: [&str; 12] = [
+    "scopes",
     "title",
     "name",
     "accent",

@@ -153,7 +153,9 @@ fn stamp<T: Editable>(versions: &Versions<'_>, context: &[Dot], value: &Value, d
     let (mut new, values) = (decode::<T>(value)?, decode_all::<T>(versions).unwrap_or_default());
     // Keeping the merged value of a conflict is a choice too, which a concurrent resolution must not override.
     let resolve = |(merged, history): (Combined<T>, History)| {
-        let resolved = Units(merged.conflicts.iter().map(|field| Unit::of(field, None)).collect());
+        let resolved = Units(
+            merged.conflicts.iter().filter(|_| merged.value == new).map(|field| Unit::of(field, None)).collect(),
+        );
         (merged.value, history.record(&resolved, dot))
     };
     let base = fold(versions, &values).map(resolve).or_else(|| {
