@@ -140,7 +140,7 @@ fn check<T: Member>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Valu
         assert_eq!([&merged, &merged], [&second, &rebooted]);
         merged
             .as_object_mut()
-            .unwrap()
+            .expect("an object")
             .values_mut()
             .filter_map(Value::as_array_mut)
             .for_each(|it| it.sort_by_key(Value::to_string));
