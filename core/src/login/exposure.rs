@@ -10,7 +10,7 @@ use crate::state::{
     Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
 };
 
-/// Who controls the way in which a credential is set.
+/// Who controls how a credential is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Channel {
     /// An administrator, the operator, or a mailbox that no lesser role has chosen.
