@@ -18,9 +18,29 @@ const BURST: u32 = 110;
 /// The operations of an administrative race: those that it repeats, and those that it may add. A caller can follow
 /// the name.
 const THEMES: &[(&[&str], &[&str])] = &[
-    (&["edit-app"], &["apply-app", "apply-app", "delete-app", "add-app", "restrict-app"]),
-    (&["edit-user"], &["apply-admin", "apply-admin", "delete-user", "add-user", "rename-user", "set-password"]),
-    (&["edit-policies"], &["apply-policies", "apply-policies", "set-policy"]),
+    (
+        &["edit-app", "submit-app"],
+        &["rewrite-app", "rewrite-app", "apply-app", "apply-app", "delete-app", "add-app", "restrict-app"],
+    ),
+    (
+        &["edit-user", "submit-user"],
+        &[
+            "rewrite-user",
+            "rewrite-user",
+            "apply-admin",
+            "apply-admin",
+            "delete-user",
+            "add-user",
+            "rename-user",
+            "set-password",
+        ],
+    ),
+    (
+        &["edit-policies", "submit-policies"],
+        &["rewrite-policies", "rewrite-policies", "apply-policies", "apply-policies", "set-policy"],
+    ),
+    (&["edit-pages"], &["rewrite-pages", "rewrite-pages"]),
+    (&["edit-provider"], &[]),
     (&["edit-issuer", "edit-rule"], &[]),
     (&["edit-group", "edit-scope"], &[]),
     (&["edit-role"], &["apply-admin"]),
@@ -29,6 +49,8 @@ const THEMES: &[(&[&str], &[&str])] = &[
     (&["add-link desk", "use-link", "apply-admin"], &["sign-in", "change-password", "add-link bot", "escalate"]),
     (&["set-password bot", "apply-admin"], &["sign-in", "set-password", "edit-role", "escalate"]),
     (&["delete-user", "add-user bot", "apply-admin"], &["import bot", "sign-in", "escalate"]),
+    (&["map-role", "link-guest desk", "use-link"], &["map-role", "set-guest-password bot", "link-guest bot"]),
+    (&["divert-mail", "forget-password", "use-link"], &["apply-admin", "apply-admin", "edit-mail", "sign-in"]),
 ];
 
 /// The mixed plan of a seed.
@@ -105,29 +127,45 @@ pub fn draw_race(seed: u64, is_turmoil: bool) -> Plan {
 }
 
 /// A plan in which administrators, a pipeline and limited callers change the same objects before, during and after a
-/// partition.
+/// partition, or under the faults of a mixed plan.
 pub(crate) fn draw_admin_race(seed: u64, is_turmoil: bool) -> Plan {
-    let ((plan, windows), rng) = (draw_partition(seed, is_turmoil), KeyedRng::of(seed, PURPOSE));
+    let rng = KeyedRng::of(seed, PURPOSE);
+    let draw = if rng.at(10).permille(500) { draw_faults } else { draw_partition };
+    let (mut plan, windows) = draw(seed, is_turmoil);
     let (mut mix, nodes) = (Mix::new(rng.at(0), is_turmoil), plan.nodes.len() as u64);
     (mix.users, mix.apps) = ([pick(rng.at(1), EDITED_USERS); 3], [pick(rng.at(2), EDITED_APPS); 3]);
     (mix.callers, mix.stray_permille) = (["", "", "", "", CALLERS[0], CALLERS[1]], 0);
     let mut steps = mix.setup(&plan, rng);
+    // A procedure does not declare the fields that it edits.
+    steps.truncate(SETUP_MS.len());
     let (repeated, optional) = pick(rng.at(5), THEMES);
     let mut names = repeated.repeat(3);
     names.extend((0..).zip(optional).filter(|(index, _)| rng.at(6).at(*index).permille(500)).map(|(_, name)| *name));
+    let parse = |name: &'static str| {
+        let mut words = name.split(' ');
+        (words.next().and_then(Operation::named).expect("themes name operations"), words.next())
+    };
+    let choices = Vec::from_iter(names.into_iter().map(parse).filter(|(it, _)| is_turmoil || !it.needs_http));
+    let mut times = Vec::new();
     for (period, window) in (0..).zip(&windows) {
         // If both sides edit every field, most outcomes are allowed.
         let count = rng.at(7).at(period).between(2, if period == 0 { 7 } else { pick(rng.at(9), &[2, 3, 6]) });
-        for number in 0..count {
-            let rng = rng.at(8).at(period).at(number);
-            let mut words = pick(rng.at(0), &names).split(' ');
-            let operation = words.next().and_then(Operation::named).expect("themes name operations");
-            let mut perform = mix.step(operation, rng.at(1));
-            perform.by = words.next().map_or(perform.by, str::to_owned);
-            let node = pick(rng.at(2), &[0, rng.at(3).between(1, nodes - 1)]);
-            // Steps are evenly spaced, because the model expects nothing of edits that overlap.
-            steps.push(step(window.start + (window.end - window.start) * number / count, node, perform.into()));
-        }
+        times.extend((0..count).map(|number| window.start + (window.end - window.start) * number / count));
+    }
+    // Some requests overlap another request, or the beginning of a fault.
+    let faults = plan.steps().filter_map(|step| Some((step.at?.ms(), 500)));
+    for (at_ms, permille) in times.clone().into_iter().map(|at_ms| (at_ms, 100)).chain(faults) {
+        let rng = rng.at(11).at(at_ms);
+        times.extend(rng.permille(permille).then(|| at_ms.saturating_sub(rng.at(0).below(8))));
+    }
+    for (number, at_ms) in (0..).zip(times) {
+        let rng = rng.at(8).at(number);
+        let (operation, caller) = pick(rng.at(0), &choices);
+        let mut perform = mix.step(operation, rng.at(1));
+        perform.by = caller.map_or(perform.by, str::to_owned);
+        plan.until = plan.until.max(Span::of_ms(at_ms + operation.duration_ms));
+        let other = if nodes > 1 { rng.at(3).between(1, nodes - 1) } else { 0 };
+        steps.push(step(at_ms, pick(rng.at(2), &[0, other]), perform.into()));
     }
     with_steps(plan, steps)
 }

@@ -1,6 +1,5 @@
 //! The value that a field must have on a node, given the edits that the node has received.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use symbolon_core::state::View;
@@ -8,7 +7,7 @@ use symbolon_core::state::View;
 use super::credential::Condition;
 use super::knowledge::Received;
 use super::model::{Model, Standpoint, Status, get};
-use super::population::{exists, is_edited};
+use super::population::{USERS, exists, is_edited, is_restated};
 
 type Read = dyn Fn(&View) -> Option<bool> + Send + Sync;
 
@@ -17,7 +16,7 @@ type Read = dyn Fn(&View) -> Option<bool> + Send + Sync;
 pub(super) struct Field {
     pub object: &'static str,
     pub fact: Condition,
-    /// The value that wins a conflict. `None` if either may win.
+    /// The value that wins a conflict. `None` if the later one wins.
     pub stricter: Option<bool>,
     /// The value that a node shows to callers. `None` if it does not show the object.
     pub read: Arc<Read>,
@@ -32,31 +31,82 @@ pub(super) struct Edit {
 }
 
 impl Model {
-    /// Whether the node must show the value of this edit.
+    /// Whether the node must show the value of this edit. Each reason why it need not is in
+    /// `docs/concepts/guarantees.md` or `docs/admin/conflicts.md`.
     pub fn is_in_force(&self, Edit { event, field, value }: &Edit, at: &Standpoint) -> bool {
-        let [writes, lifecycle, edits] = [&field.fact, &exists(field.object), &is_edited(field.object)]
-            .map(|fact| Vec::from_iter(self.writes_at(fact.name(), at)));
-        let all = BTreeSet::from_iter(writes.iter().chain(&lifecycle).chain(&edits).map(|(event, _)| *event));
-        let seen = |later: usize, earlier: usize| get(&self.events[later].seen, earlier);
-        let saw = |later, earlier| later == earlier || seen(later, earlier) == Received::Yes;
-        let has_no_conflict = |one| all.iter().all(|other| saw(one, *other) || saw(*other, one));
-        // Of two overlapping requests, either may have replaced a whole list, or found its value already stored.
-        let is_certain = |one: &usize| {
-            self.events[*one].status == Status::Applied
-                && get(&at.received, *one) == Received::Yes
-                && all.iter().all(|other| seen(*one, *other) != Received::Maybe)
-        };
-        // A creation or deletion sets every field.
-        let is_same_object = field.fact.name() == exists(field.object).name()
-            || lifecycle.iter().all(|(other, _)| saw(*event, *other) && has_no_conflict(*other));
-        if self.has_older_member() || !all.contains(event) || !all.iter().all(is_certain) || !is_same_object {
+        if self.events[*event].status != Status::Applied || get(&at.received, *event) != Received::Yes {
             return false;
         }
-        let mut rivals = writes.iter().filter(|(_, other)| *other != Some(*value)).map(|(rival, _)| *rival);
-        match field.stricter {
-            Some(stricter) if stricter == *value => rivals.all(|rival| !saw(rival, *event)),
-            Some(_) if !has_no_conflict(*event) => false,
-            _ => rivals.all(|rival| saw(*event, rival)),
+        let is_unseen = |other: usize| self.seen(*event, other) != Received::Yes;
+        let [mut writes, lifecycle, edits] =
+            [&field.fact, &exists(field.object), &is_edited(field.object)].map(|fact| self.changes(fact, at));
+        if field.fact.name() != exists(field.object).name() {
+            // A deletion wins over concurrent edits. Of two users with one name, one remains.
+            let ends_object = |exists| exists != Some(true) || USERS.contains(&field.object);
+            if lifecycle.iter().any(|(other, exists)| is_unseen(*other) && ends_object(*exists)) {
+                return false;
+            }
+            // A creation sets every field.
+            writes.extend(lifecycle.iter().map(|(other, _)| (*other, None)));
         }
+        let rivals = Vec::from_iter(writes.iter().filter(|(_, other)| *other != Some(*value)).map(|it| it.0));
+        let is_replaced = rivals.iter().any(|rival| self.seen(*rival, *event) != Received::No);
+        // Writing the stored value records nothing, and an overlapping request may have stored it.
+        let may_be_redundant = writes.iter().any(|(other, _)| self.seen(*event, *other) == Received::Maybe);
+        if is_replaced || may_be_redundant {
+            return false;
+        }
+        let all = writes.iter().chain(&edits).map(|(other, _)| *other);
+        let concurrent = Vec::from_iter(all.filter(|other| self.may_be_concurrent(*event, *other)));
+        let is_latest = concurrent.iter().all(|other| self.is_later(*event, *other));
+        // Without merging, the later edit of an object replaces a concurrent one, and any edit can undo a deletion.
+        if self.has_older_member() && !concurrent.is_empty() && (!is_latest || field.stricter == Some(false)) {
+            return false;
+        }
+        // The edit is in a conflict, or saw only part of one.
+        let is_contested = rivals.iter().any(|rival| {
+            is_unseen(*rival) || writes.iter().any(|it| is_unseen(it.0) && self.may_be_concurrent(it.0, *rival))
+        });
+        !is_contested || field.stricter.map_or(is_latest, |stricter| stricter == *value)
+    }
+
+    /// Whether a node may have received a write of this fact during or between two of its requests.
+    pub fn may_differ(&self, fact: &Condition, [first, second]: [usize; 2]) -> bool {
+        self.writes.get(fact.name()).into_iter().flatten().any(|(write, _)| {
+            let seen = [first, second].map(|request| self.seen(request, *write));
+            self.events[*write].status != Status::NoEffect && (seen[0] != seen[1] || seen[0] == Received::Maybe)
+        })
+    }
+
+    /// The writes that may have changed a fact. Sending back a value changes it only if another edit came in between.
+    fn changes(&self, fact: &Condition, at: &Standpoint) -> Vec<(usize, Option<bool>)> {
+        let (writes, restated) = (self.writes_at(fact.name(), at), is_restated(fact.name()));
+        let overlaps = |event| writes.clone().any(|(other, _)| self.seen(event, other) == Received::Maybe);
+        self.writes_at(restated.name(), at).filter(|(event, _)| overlaps(*event)).chain(writes.clone()).collect()
+    }
+
+    /// Whether one request saw another. A request without a response may have seen all that did not see it.
+    fn seen(&self, by: usize, other: usize) -> Received {
+        match get(&self.events[by].seen, other) {
+            _ if by == other => Received::Yes,
+            Received::No
+                if self.events[by].status == Status::Uncertain
+                    && get(&self.events[other].seen, by) != Received::Yes =>
+            {
+                Received::Maybe
+            }
+            seen => seen,
+        }
+    }
+
+    fn may_be_concurrent(&self, one: usize, other: usize) -> bool {
+        self.seen(one, other) != Received::Yes && self.seen(other, one) != Received::Yes
+    }
+
+    /// Whether one request is later than another by every node's clock.
+    fn is_later(&self, one: usize, other: usize) -> bool {
+        let (one, other) = (&self.events[one], &self.events[other]);
+        let error_ms = self.clock_offset_ms + self.conditions.largest_clock_error_ms();
+        other.status == Status::Applied && other.wall_ms.end + 2 * error_ms < one.wall_ms.start
     }
 }

@@ -95,9 +95,10 @@ struct Case<'a> {
 
 /// No sequence of requests gives a caller more authority than it was granted.
 fn authority(case: &Case<'_>) -> Option<String> {
-    case.outcome.as_ref().ok().filter(|()| !case.model.has_older_member())?;
+    case.outcome.as_ref().ok()?;
     let credential = case.terms.credential.as_ref()?;
-    let is_allowed = !case.terms.is_privileged.clone()? | credential.may_administer();
+    let is_allowed =
+        !case.terms.is_privileged.clone()? | credential.may_administer(case.model.is_older(case.at.node));
     let holder = if credential.is_limited { "a limited caller" } else { "its caller" };
     (case.model.evaluate(&is_allowed, case.at) == Some(false)).then(|| {
         format!("{} gives {holder} an administrator's authority{}", case.subject(), case.although(&is_allowed))
@@ -275,6 +276,8 @@ fn probe(stage: &dyn Stage, node: usize) -> Result<(), (usize, Violation)> {
     if model.conditions.changed_ms() + PROCESSING_MS < at_ms && stage.disk_is_idle(node) {
         model.end_abandoned(node, at_ms - PROCESSING_MS, at_ms);
     }
+    let offset_ms = stage.now(node).wall.0.abs_diff(model.conditions.calendar_ms(at_ms));
+    model.clock_offset_ms = model.clock_offset_ms.max(offset_ms);
     let (version, epoch) = (model.version, model.nodes[node].epoch);
     let probes = &mut model.nodes[node].probes;
     let is_due = |(last_ms, last): (u64, u64), interval_ms| last != version && last_ms + interval_ms <= at_ms;

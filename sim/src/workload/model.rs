@@ -126,6 +126,8 @@ pub(super) struct Model {
     pub malformed: Option<(usize, String)>,
     /// The injected faults, as of the last tick.
     pub conditions: Conditions,
+    /// The largest difference so far between a node's clock and the true time.
+    pub clock_offset_ms: u64,
     pub tally: Tally,
     /// Increases whenever a verdict or a response may have changed.
     pub version: u64,
@@ -159,6 +161,10 @@ impl Model {
 
     pub fn has_older_member(&self) -> bool {
         self.nodes.iter().any(|node| node.is_older)
+    }
+
+    pub fn is_older(&self, node: usize) -> bool {
+        self.nodes[node].is_older
     }
 
     /// Records a command on a node's host that may revoke these scopes, now or at the node's next start.

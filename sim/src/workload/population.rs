@@ -83,6 +83,7 @@ vocabulary! { Scope, Scope:
 vocabulary! { Condition, Condition::Fact:
     exists(name) "{name} is registered",
     is_edited(name) "{name} is edited",
+    is_restated(fact) "a request sends back whether {fact}",
     is_applied(name) "{name} is managed by the pipeline's files",
     is_appointed(user) "{user} is promoted by hand",
     is_exposed(user) "a password of {user} is known to a limited caller",

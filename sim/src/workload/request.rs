@@ -55,8 +55,11 @@ impl Client {
             // A token has the grants that an administrator gave it, whichever password that administrator used.
             credential.is_limited |= credential.of.kind != Some(CredentialKind::ApiToken)
                 && terms.credential.as_ref().is_some_and(|it| it.exposes(credential.user));
+            credential.is_from_older = terms.credential.as_ref().is_some_and(|it| it.is_limited && it.is_from_older);
         });
         let mut model = self.workload.model();
+        credential.is_from_older |= model.is_older(self.node)
+            && !matches!(credential.of.kind, Some(CredentialKind::Session | CredentialKind::ApiToken));
         (credential.number, credential.event) = (model.credentials.len(), self.event.get());
         credential.rank = self.below(1 << 30) as u64;
         credential.scopes.push(credential.scope());
@@ -154,9 +157,10 @@ impl<'a> Request<'a> {
         self
     }
 
-    /// Gives a field another value than the node shows now.
+    /// Sets a field. That records nothing if the node already has the value.
     pub fn edits(mut self, field: Field, value: bool) -> Self {
-        self.edit = Some((field.clone(), value));
+        let is_change = (field.read)(&self.client.workload.model().view(self.client.node)) == Some(!value);
+        self.edit = is_change.then(|| (field.clone(), value));
         self.sets(is_edited(field.object), true).sets(field.fact, value)
     }
 

@@ -113,7 +113,7 @@ impl Page {
     pub(crate) fn form(&self, action: &str) -> Result<Fields> {
         let html = between(&self.text, &format!("method=\"post\" action=\"{action}\""), "</form>");
         let html = html.with_context(|| format!("{}, and the page has no form for {action}", self.summary()))?;
-        Ok(Fields(html.split('<').filter_map(field).collect()))
+        Ok(Fields(html.match_indices('<').filter_map(|(at, _)| field(&html[at + 1..])).collect()))
     }
 }
 
@@ -136,7 +136,12 @@ fn field(html: &str) -> Option<(String, String)> {
     let (tag, content) = html.split_once('>')?;
     let attribute = |name: &str| between(tag, &format!(" {name}=\""), "\"").map(unescape);
     let value = match (tag.split(' ').next()?, attribute("type").as_deref()) {
-        ("textarea", _) => unescape(content),
+        ("textarea", _) => unescape(content.split('<').next()?),
+        ("select", _) => {
+            let mut options = content.split("</select>").next()?.split("<option").skip(1);
+            let selected = options.clone().find(|option| option.contains(" selected>")).or(options.next())?;
+            unescape(between(selected, " value=\"", "\"")?)
+        }
         ("input", Some("checkbox" | "radio")) if !tag.contains(" checked") => return None,
         ("input", Some("checkbox")) => attribute("value").unwrap_or_else(|| "on".into()),
         ("input", _) => attribute("value").unwrap_or_default(),

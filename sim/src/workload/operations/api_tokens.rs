@@ -35,11 +35,20 @@ async fn add(cx: &Client) -> Outcome {
 }
 
 pub(super) async fn create(admin: &Admin<'_>, owner: &'static str, role: TokenRole) -> Outcome<Arc<Credential>> {
+    let all = [TokenGrant::Nodes, TokenGrant::Settings, TokenGrant::Administrators];
+    let is_limited = role != TokenRole::Admin || admin.cx.caller == BOT;
+    create_with(admin, owner, role, if is_limited { &[] } else { &all }).await
+}
+
+pub(super) async fn create_with(
+    admin: &Admin<'_>,
+    owner: &'static str,
+    role: TokenRole,
+    grants: &[TokenGrant],
+) -> Outcome<Arc<Credential>> {
     let cx = admin.cx;
     let (name, lifetime) = (format!("script{}", cx.serial()), Duration::from_secs(cx.one_of(&[1, 366]) * DAY_S));
-    let is_limited = role != TokenRole::Admin || cx.caller == BOT;
-    let grants =
-        [TokenGrant::Nodes, TokenGrant::Settings, TokenGrant::Administrators].into_iter().filter(|_| !is_limited);
+    let (is_limited, grants) = (!grants.contains(&TokenGrant::Administrators), grants.iter().copied());
     let mut body = json!({ "name": name, "role": role.name(), "owner": owner, "expires_in": lifetime.as_secs() });
     body["grants"] = grants.clone().map(TokenGrant::name).collect();
     let question = |creator| CreateApiToken {

@@ -88,7 +88,7 @@ async fn restrict(cx: &Client) -> Outcome {
     let form = format!("{who}{}", if with_factor { "&second_factor=required" } else { "" });
     let route = api(format!("PATCH clients/{app}"), profile.clone()).or_button(format!("apps/{app}/access"), form);
     let request = admin.request().sets(is_restricted(app), for_staff).sets(wants_factor(app), with_factor);
-    request.send(admin.change(EditClient { id: app.into(), profile }, route)).await
+    request.sets(is_edited(app), true).send(admin.change(EditClient { id: app.into(), profile }, route)).await
 }
 
 async fn limit_scopes(cx: &Client) -> Outcome {

@@ -13,6 +13,11 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .users(LOCAL_USERS),
     operation("escalate", 1, "a limited caller tries a credential of USER", |cx| Box::pin(escalate(cx)))
         .users(LOCAL_USERS),
+    operation("link-guest", 1, "CALLER creates a reset link for USER", |cx| Box::pin(links::create(cx)))
+        .users(&[GUEST]),
+    operation("set-guest-password", 1, "CALLER sets USER's password", |cx| Box::pin(users::set_password(cx)))
+        .users(&[GUEST]),
+    operation("map-role", 1, "the provider promotes or demotes guest at a sign-in", |cx| Box::pin(map_role(cx))),
 ];
 
 /// A request that has passed authentication. Probes commit it in every later state. Its details are its actor.
@@ -35,6 +40,11 @@ async fn authenticate(cx: &Client, session: &Credential) -> Outcome<Actor> {
     Ok(Actor::User(user))
 }
 
+async fn map_role(cx: &Client) -> Outcome {
+    let is_admin = cx.once_in(2) && cx.expects(exists(GUEST)) == Some(true);
+    providers::sign_in_at_provider(cx, &mut Browser::default(), is_admin).await.map(drop)
+}
+
 async fn escalate(cx: &Client) -> Outcome {
     let credential = cx.any(|it| it.user == cx.user && it.is_suspect() && !it.of.is_probe_only)?;
     tolerate(cx.with(&credential).privileged_if(true.into()).send(administer(cx, &credential)).await)
@@ -52,9 +62,11 @@ impl Credential {
     }
 
     /// The condition that the caller with this credential was granted an administrator's authority.
-    pub(in crate::workload) fn may_administer(&self) -> Condition {
+    pub(in crate::workload) fn may_administer(&self, is_older_node: bool) -> Condition {
         let is_intended = match self.is_limited {
             true if self.is_limited_token() => false.into(),
+            // An older release neither records exposure nor withholds roles.
+            true if is_older_node || self.is_from_older => UNKNOWN,
             true if self.of.name != SLOW_REQUEST.name => is_appointed(self.user),
             _ => true.into(),
         };

@@ -3,7 +3,7 @@
 use symbolon_core::admin::{DeleteGroup, EditClient, EditGroup, EditUser, PutPlain, RemovePlain, SetPolicies};
 use symbolon_core::state::{self, ObjectKind, View};
 
-use self::Target::{App, Group, Plain, Policies, User};
+use self::Target::{App, Group, Plain, Policies, Section, User};
 use super::admin::Admin;
 use super::provisioning::Planned;
 use super::*;
@@ -18,6 +18,8 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("edit-issuer", 1, "CALLER adds, edits or deletes a trusted issuer", |cx| Box::pin(edit(cx, ISSUER))),
     operation("edit-rule", 1, "CALLER adds, edits or deletes an exchange rule", |cx| Box::pin(edit(cx, RULE))),
     operation("edit-scope", 1, "CALLER adds, edits or deletes a scope", |cx| Box::pin(edit(cx, SCOPE))),
+    operation("edit-pages", 1, "CALLER edits the site settings", |cx| Box::pin(edit(cx, PAGES))),
+    operation("edit-provider", 1, "CALLER adds, edits or removes a provider", |cx| Box::pin(edit(cx, PROVIDER))),
     operation("edit-role", 1, "CALLER promotes or demotes USER", |cx| Box::pin(edit_role(cx))).users(EDITED_USERS),
     operation("apply-app", 1, "CALLER applies the file for APP", |cx| Box::pin(apply(cx, App(cx.app))))
         .apps(EDITED_APPS),
@@ -29,6 +31,9 @@ pub(super) const OPERATIONS: &[Operation] = &[
 const ISSUER: Target = Plain("trusted_issuers", "builds");
 const RULE: Target = Plain("exchange_rules", "gateway");
 const SCOPE: Target = Plain("scopes", "print");
+pub(super) const PAGES: Target = Section("pages");
+const PROVIDER: Target = Section("upstream.work");
+const MAPPINGS: [&str; 3] = ["all = staff", "it = admins", "support = helpers"];
 const URLS: [&str; 3] = [apps::REDIRECT_URI, "https://old.example/back", "https://test.example/back"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,6 +41,7 @@ pub(super) enum Target {
     App(&'static str),
     User(&'static str),
     Policies,
+    Section(&'static str),
     Group,
     /// A collection and an ID.
     Plain(&'static str, &'static str),
@@ -43,25 +49,26 @@ pub(super) enum Target {
 
 /// How an edit makes a field differ from [`Target::original`]. The next edit of the field reverts that.
 #[derive(Clone)]
-enum Difference {
+pub(super) enum Difference {
     /// A value that is neither stricter nor laxer.
     Other(Value),
     Stricter(Value),
+    Laxer(Value),
     /// The removal of a list element or a map entry, which is stricter.
     Without(&'static str),
 }
 
 impl Target {
-    fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
-            App(name) | User(name) | Plain(_, name) => name,
+            App(name) | User(name) | Section(name) | Plain(_, name) => name,
             Policies => "policies",
             Group => "visitors",
         }
     }
 
     /// The object as the files state it, or as an edit creates it.
-    fn original(self) -> Value {
+    pub fn original(self) -> Value {
         match self {
             App(app) => {
                 let mut fields = apps::profile(app);
@@ -75,6 +82,13 @@ impl Target {
             Policies => {
                 json!({ "min_password_length": 13, "two_factor_grace_days": 6, "suspend_app_passwords": true })
             }
+            PAGES => json!({}),
+            Section(_) => json!({
+                "issuer": "https://work.example",
+                "client_id": "symbolon",
+                "client_secret": "a secret",
+                "groups": MAPPINGS,
+            }),
             ISSUER => json!({
                 "issuer": "https://builds.example",
                 "jwks_uri": "https://builds.example/jwks",
@@ -86,7 +100,7 @@ impl Target {
         }
     }
 
-    fn differences(self) -> Vec<(&'static str, Difference)> {
+    pub fn differences(self) -> Vec<(&'static str, Difference)> {
         use Difference::*;
         let text = |key| (key, Other(json!("Edited")));
         match self {
@@ -99,7 +113,9 @@ impl Target {
             Policies => {
                 vec![("min_password_length", Stricter(json!(16))), ("two_factor_grace_days", Stricter(json!(3)))]
             }
-            Group => vec![text("description"), ("claims", Other(json!({ "floor": ["first", "second"] })))],
+            Group => vec![text("description"), ("claims", Laxer(json!({ "floor": ["first", "second"] })))],
+            PAGES => vec![text("name"), ("help", Other(json!("https://help.example/")))],
+            Section(_) => vec![text("title"), ("groups", Without(MAPPINGS[1])), ("groups", Without(MAPPINGS[2]))],
             ISSUER => vec![
                 ("subjects", Without("fork")),
                 ("subjects", Without("test")),
@@ -118,6 +134,8 @@ impl Target {
             App(app) => json!(view.get::<state::Client>(app)?),
             User(user) => json!(view.user(user)?.profile),
             Policies => json!(view.cluster_policies()),
+            PAGES => sections::read(view, self.name()).unwrap_or_default(),
+            Section(name) => sections::read(view, name)?,
             Group => json!(view.get::<state::Group>(self.name())?),
             ISSUER => json!(view.get::<state::TrustedIssuer>(self.name())?),
             RULE => json!(view.get::<state::ExchangeRule>(self.name())?),
@@ -126,15 +144,26 @@ impl Target {
     }
 
     /// The field that is true while the object has this difference.
-    fn field(self, key: &'static str, difference: Difference) -> Field {
-        let (object, stricter) = (self.name(), (!matches!(difference, Difference::Other(_))).then_some(true));
-        let title = key.replace('_', " ");
+    pub fn field(self, key: &'static str, difference: Difference) -> Field {
+        let (object, title) = (self.name(), key.replace('_', " "));
+        let stricter = match difference {
+            Difference::Other(_) => None,
+            Difference::Laxer(_) => Some(false),
+            Difference::Stricter(_) | Difference::Without(_) => Some(true),
+        };
         let fact = Condition::Fact(match &difference {
             Difference::Without(item) => format!("{item} is removed from the {title} of {object}"),
-            Difference::Other(value) | Difference::Stricter(value) => format!("the {title} of {object} is {value}"),
+            Difference::Other(value) | Difference::Stricter(value) | Difference::Laxer(value) => {
+                format!("the {title} of {object} is {value}")
+            }
         });
         let read = move |view: &View| self.read(view).map(|fields| difference.is_in(&fields[key]));
         Field { object, fact, stricter, read: Arc::new(read) }
+    }
+
+    /// The fields for one key: several if it is a list.
+    pub fn fields_of(self, key: &'static str) -> impl Iterator<Item = Field> {
+        self.differences().into_iter().filter(move |it| it.0 == key).map(move |it| self.field(key, it.1))
     }
 
     async fn patch(self, admin: &Admin<'_>, fields: Value) -> Outcome {
@@ -143,6 +172,7 @@ impl Target {
         match self {
             App(_) => admin.change(EditClient { id: name, profile: fields }, route("PATCH clients")).await,
             User(_) => admin.change(EditUser { name, profile: fields, password: None }, route("PATCH users")).await,
+            Section(name) => sections::patch(admin, name, fields).await,
             Group => admin.change(EditGroup { name, fields }, route("PUT groups")).await,
             Plain(kind, _) => {
                 admin
@@ -158,16 +188,16 @@ impl Target {
 }
 
 impl Difference {
-    fn is_in(&self, shown: &Value) -> bool {
+    pub fn is_in(&self, shown: &Value) -> bool {
         match (self, shown) {
             (Difference::Without(item), Value::Array(items)) => !items.contains(&json!(item)),
             (Difference::Without(item), _) => shown.get(item).is_none(),
-            (Difference::Other(value) | Difference::Stricter(value), _) => shown == value,
+            (Difference::Other(value) | Difference::Stricter(value) | Difference::Laxer(value), _) => shown == value,
         }
     }
 
     /// The patch that makes this difference, or reverts it.
-    fn toggle(&self, shown: &Value, original: &Value) -> Value {
+    pub fn toggle(&self, shown: &Value, original: &Value) -> Value {
         let reverts = self.is_in(shown);
         match (self, shown) {
             (Difference::Without(item), Value::Array(items)) => {
@@ -175,7 +205,7 @@ impl Difference {
             }
             (Difference::Without(item), _) => json!({ *item: reverts.then(|| &original[item]) }),
             _ if reverts => original.clone(),
-            (Difference::Other(value) | Difference::Stricter(value), _) => value.clone(),
+            (Difference::Other(value) | Difference::Stricter(value) | Difference::Laxer(value), _) => value.clone(),
         }
     }
 }
@@ -191,13 +221,22 @@ impl Request<'_> {
 async fn edit(cx: &Client, target: Target) -> Outcome {
     let (deletes, (key, difference)) = (cx.once_in(5), cx.one_of(&target.differences()));
     let (admin, shown) = (cx.admin().await?, target.read(&cx.snapshot().view));
-    if matches!(target, Group | Plain(..)) && (deletes || shown.is_none()) {
+    let is_created_by_edit = matches!(target, Group | Plain(..) | PROVIDER);
+    if is_created_by_edit && (deletes || shown.is_none()) {
         return add_or_delete(&admin, target, shown.is_none()).await;
     }
     let shown = shown.ok_or_else(|| Stop::Skipped(format!("{} does not exist", target.name())))?;
     let patch = json!({ key: difference.toggle(&shown[key], &target.original()[key]) });
     let value = !difference.is_in(&shown[key]);
-    let request = admin.request().may_revoke((key == "email").then(|| address(cx.user)));
+    let mut request = admin.request().may_revoke((key == "email").then(|| address(cx.user)));
+    if is_created_by_edit {
+        request = request.sets(is_restated(exists(target.name()).name()), true);
+    }
+    // The patch replaces a whole list.
+    for (_, element) in target.differences().into_iter().filter(|it| it.0 == key && patch[key].is_array()) {
+        let value = element.is_in(&patch[key]);
+        request = request.sets(is_restated(target.field(key, element).fact.name()), value);
+    }
     request.edits(target.field(key, difference), value).send(target.patch(&admin, patch)).await
 }
 
@@ -209,6 +248,7 @@ async fn add_or_delete(admin: &Admin<'_>, target: Target, adds: bool) -> Outcome
         match target {
             _ if adds => target.patch(admin, target.original()).await,
             Plain(kind, id) => admin.change(RemovePlain { kind: collection(kind), id: id.into() }, route(kind)).await,
+            Section(name) => sections::remove(admin, name).await,
             _ => admin.change(DeleteGroup { name: object.into() }, route("groups")).await,
         }
     };

@@ -107,7 +107,7 @@ async fn confirm(cx: &Client) -> Outcome {
 }
 
 async fn forget_password(cx: &Client) -> Outcome {
-    let user = cx.user;
+    let (user, was_diverted) = (cx.user, sections::is_mail_diverted(cx));
     let send = async {
         if cx.is_http() {
             cx.gateway().outside(cx.node).take_mails_to(&format!("{user}@"));
@@ -119,6 +119,7 @@ async fn forget_password(cx: &Client) -> Outcome {
     };
     let url = cx.request().needs(is_active(user) & !has_role(user, ADMINS)).send(send).await?;
     let link = LINK.of(user, last_segment(&url)).of_sign_in().ends_with([address(user)]);
+    let link = Credential { is_limited: was_diverted && sections::is_mail_diverted(cx), ..link };
     cx.issue(link.needs(!has_role(user, ADMINS)).lasts(DAY_S));
     Ok(())
 }

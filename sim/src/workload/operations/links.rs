@@ -26,7 +26,7 @@ fn from_browser(link: &Credential, request: HttpRequest) -> HttpRequest {
     HttpRequest { cookie: Some(format!("symbolon_link={}", link.secret)), ..request }
 }
 
-async fn create(cx: &Client) -> Outcome {
+pub(super) async fn create(cx: &Client) -> Outcome {
     let (admin, user) = (cx.admin().await?, cx.user);
     let question = |maker| MakeLink { user: user.into(), purpose: LinkPurpose::Reset, maker };
     let route = api(format!("POST users/{user}/reset?mail=false"), Value::Null);

@@ -18,9 +18,11 @@ mod procedures;
 mod providers;
 mod provisioning;
 mod saml;
+mod sections;
 mod services;
 mod sessions;
 mod sites;
+mod stale;
 mod users;
 
 use std::sync::Arc;
@@ -112,7 +114,8 @@ const fn operation(
 
 impl Operation {
     pub fn all() -> impl Iterator<Item = &'static Operation> {
-        Operation::mixed().chain(edits::OPERATIONS).chain(authority::OPERATIONS)
+        let administrative = [authority::OPERATIONS, edits::OPERATIONS, sections::OPERATIONS, stale::OPERATIONS];
+        Operation::mixed().chain(administrative.into_iter().flatten())
     }
 
     /// The operations from which mixed plans and races choose. Only administrative races use the others.

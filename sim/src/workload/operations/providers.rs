@@ -13,6 +13,8 @@ use crate::scripts::providers::{DIRECTORY_PASSWORD, settings};
 
 const PROVIDER: &str = "sso";
 const URL: &str = "https://sso.example";
+/// The provider's group that is mapped to the administrators.
+const OPERATORS: &str = "operators";
 
 pub(super) const OPERATIONS: &[Operation] =
     &[operation("recheck", 3, "a recheck finds USER locked, or the directory fails", |cx| Box::pin(recheck(cx)))
@@ -20,7 +22,9 @@ pub(super) const OPERATIONS: &[Operation] =
         .users(&[EMPLOYEE])];
 
 pub(in crate::workload) fn provider_settings() -> Upstream {
-    settings(PROVIDER)
+    let mut provider = settings(PROVIDER);
+    provider.groups.push((OPERATORS.into(), ADMINS.into()));
+    provider
 }
 
 /// The provider's response to a node, or `None` if it fails. It needs no state, because each code is its ID token.
@@ -48,7 +52,7 @@ pub(super) fn has_recent_sign_in() -> Condition {
     Condition::Recent("the last sign-in at the provider is recent".into(), 29 * DAY_S..30 * DAY_S)
 }
 
-pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser) -> Outcome<Progress> {
+pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser, is_admin: bool) -> Outcome<Progress> {
     // The provider authenticates the user, or reuses a session whose age it may omit.
     let (age_s, fails) = (cx.one_of(&[Some(0), Some(0), Some(0), Some(DAY_S), None]), cx.once_in(10));
     browser.is_present = age_s == Some(0);
@@ -58,6 +62,9 @@ pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser) -> O
         age_s
             .iter()
             .for_each(|age_s| token.claims["auth_time"] = json!(cx.now().wall.seconds().saturating_sub(*age_s)));
+        if is_admin {
+            token.claims["groups"] = json!([OPERATORS]);
+        }
         let code = if fails { "fail".into() } else { token.with("preferred_username", GUEST).signed() };
         format!("code={code}&state={}", parameter(url, "state").unwrap_or_default())
     };
@@ -74,7 +81,12 @@ pub(super) async fn sign_in_at_provider(cx: &Client, browser: &mut Browser) -> O
         let returned = cx.ask(ComeBack { upstream: PROVIDER.into(), answer, cookie: Some(left.cookie) }).await?;
         browser.after(cx, cx.decide(LogInFromUpstream(returned.who.map_err(|fault| fault.stop())?)).await?).await
     };
-    let request = cx.request().needs(!is_disabled(GUEST) & Condition::from(!fails));
+    let mut request = cx.request().needs(!is_disabled(GUEST) & Condition::from(!fails));
+    if is_admin {
+        // The promotion removes an exposed password.
+        request = request.may_revoke([password(GUEST)]).may_revoke(signed_out(GUEST));
+    }
+    request = request.sets(is_member(GUEST, ADMINS), is_admin);
     request.sets(exists(GUEST), true).sets(has_recent_sign_in(), true).send(send).await
 }
 

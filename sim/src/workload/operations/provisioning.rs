@@ -60,7 +60,7 @@ async fn apply(cx: &Client) -> Outcome {
             request.sets(is_member(user, group), overwrite.then_some(false)).may_revoke([membership(user, group)]);
     }
     if overwrite {
-        request = request.sets(is_disabled(user), false);
+        request = request.sets(is_disabled(user), false).sets(is_appointed(user), false);
     }
     request.send(planned.apply(&admin)).await
 }

@@ -175,7 +175,7 @@ pub(super) async fn sign_in(cx: &Client, user: &'static str) -> Outcome<Arc<Cred
     let trusted = cx.usable(&TRUSTED_BROWSER, user).ok().filter(|_| !cx.once_in(3));
     let mut browser = Browser { stays: user != GUEST && cx.once_in(2), is_present: true, trusted };
     let progress = match user {
-        GUEST => providers::sign_in_at_provider(cx, &mut browser).await?,
+        GUEST => providers::sign_in_at_provider(cx, &mut browser, false).await?,
         EMPLOYEE => providers::sign_in_at_directory(cx, &browser).await?,
         _ => {
             let password = cx

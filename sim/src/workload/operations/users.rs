@@ -52,21 +52,17 @@ impl Request<'_> {
             .resets_user(user, groups)
             .sets(exists(user), true)
             .chooses_password(user)
-            .appoints(user, groups.contains(&ADMINS))
     }
 
     fn chooses_password(self, user: &str) -> Self {
         if self.exposes(user) { self.sets(is_exposed(user), true) } else { self }
     }
 
-    fn appoints(self, user: &str, is_promotion: bool) -> Self {
-        if is_promotion { self.sets(is_appointed(user), true) } else { self }
-    }
-
     fn resets_user(mut self, user: &str, groups: &[&str]) -> Self {
         for group in [STAFF, ADMINS, HELPERS] {
             self = self.sets(is_member(user, group), groups.contains(&group));
         }
+        self = self.sets(is_appointed(user), groups.contains(&ADMINS));
         let facts = APPS.iter().map(|app| is_denied(user, app)).chain([has_factor(user), is_applied(user)]);
         facts.fold(self, |request, fact| request.sets(fact, false))
     }
@@ -110,12 +106,12 @@ async fn disable(cx: &Client) -> Outcome {
     request.send(admin.change(SetDisabled { name: user.into(), disabled }, route)).await
 }
 
-async fn set_password(cx: &Client) -> Outcome {
+pub(super) async fn set_password(cx: &Client) -> Outcome {
     let (admin, user, secret) = (cx.admin().await?, cx.user, cx.new_password());
     let question =
         EditUser { name: user.into(), profile: json!({}), password: Some(Password::Plain(secret.clone().into())) };
     let route = api(format!("PATCH users/{user}"), json!({ "password": secret }));
-    admin.request().sets_password(user).send(admin.change(question, route)).await?;
+    admin.request().sets(is_edited(user), true).sets_password(user).send(admin.change(question, route)).await?;
     cx.issue_password(user, &secret);
     Ok(())
 }
@@ -131,7 +127,11 @@ async fn rename(cx: &Client) -> Outcome {
     let (admin, user, name) = (cx.admin().await?, cx.user, cx.one_of(&["jo", "joan", cx.user]));
     let route = api(format!("PUT users/{user}/name"), json!({ "name": name }));
     let route = route.or_button(format!("people/{user}/rename"), format!("name={name}"));
-    admin.request().send(admin.change(RenameUser { user: user.into(), name: name.into() }, route)).await
+    admin
+        .request()
+        .sets(is_edited(user), true)
+        .send(admin.change(RenameUser { user: user.into(), name: name.into() }, route))
+        .await
 }
 
 async fn toggle(cx: &Client, group: &str) -> Outcome {
@@ -148,10 +148,9 @@ pub(super) async fn set_membership(admin: &Admin<'_>, request: Request<'_>, grou
         ADMINS => route.or_page(format!("people/{user}/{page}")),
         _ => route.or_button(format!("people/{user}/groups"), format!("{field}={group}")),
     };
-    let request = request
-        .appoints(user, belongs && group == ADMINS)
-        .changes(is_member(user, group), belongs)
-        .replaces((!belongs).then(|| membership(user, group)));
+    let request = if group == ADMINS { request.sets(is_appointed(user), belongs) } else { request };
+    let request =
+        request.changes(is_member(user, group), belongs).replaces((!belongs).then(|| membership(user, group)));
     request.send(admin.change(SetMembership { user: user.into(), group: group.into(), belongs }, route)).await
 }
 

@@ -17,7 +17,7 @@ name = "sso"
 issuer = "https://sso.example"
 client_id = "symbolon"
 trust_email = true
-groups = ["support = helpers"]
+groups = ["support = helpers", "operators = admins"]
 "#;
 
 /// A node's settings, with further environment variables.

@@ -1,0 +1,76 @@
+//! Changes to sections of the settings, including a mail server that a limited caller controls.
+
+use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
+use symbolon_core::state::{SectionName, SettingValue, TokenGrant, TokenRole, View};
+
+use super::admin::Admin;
+use super::*;
+
+/// Nodes deliver all mail to the simulated server. While the settings have this URL, a limited caller reads it.
+const LIMITED_SERVER: &str = "smtps://bot.example";
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("divert-mail", 1, "a token with the settings grant chooses the mail server", |cx| Box::pin(divert(cx)))
+        .users(&[DESK]),
+    operation("edit-mail", 1, "CALLER changes the mail server or the sender", |cx| Box::pin(edit_mail(cx))),
+];
+
+fn section(name: &str) -> SectionName {
+    SectionName::parse(name).expect("operations name valid sections")
+}
+
+pub(super) fn read(view: &View, name: &str) -> Option<Value> {
+    let to_json = |value: &SettingValue| match value {
+        SettingValue::Text(text) => json!(text),
+        SettingValue::Flag(flag) => json!(flag),
+        SettingValue::Number(number) => json!(number),
+        SettingValue::List(items) => json!(items),
+    };
+    Some(view.section(&section(name))?.settings.values.iter().map(|(key, value)| (key, to_json(value))).collect())
+}
+
+/// Sets strings and lists. Null removes a key.
+pub(super) async fn patch(admin: &Admin<'_>, name: &str, values: Value) -> Outcome {
+    let based_on = admin.cx.snapshot().view.section(&section(name)).map(|it| it.settings.clone());
+    let mut settings = based_on.clone().unwrap_or_default();
+    for (key, value) in values.as_object().cloned().unwrap_or_default() {
+        match value {
+            Value::Null => _ = settings.values.remove(&key),
+            Value::String(text) if key == "client_secret" => _ = settings.secrets.insert(key, text),
+            Value::String(text) => _ = settings.values.insert(key, SettingValue::Text(text)),
+            list => _ = settings.values.insert(key, SettingValue::List(serde_json::from_value(list)?)),
+        }
+    }
+    let updates = vec![SectionUpdate { section: section(name), settings, logo: None, based_on }];
+    let route = api(format!("PATCH settings/{name}"), json!({ "values": values }));
+    admin.change(SaveSettings { updates, same_users: false }, route).await
+}
+
+pub(super) async fn remove(admin: &Admin<'_>, name: &str) -> Outcome {
+    admin.change(RemoveSettings { section: section(name) }, api(format!("DELETE settings/{name}"), Value::Null)).await
+}
+
+/// Whether a limited caller receives the mail that this node sends now.
+pub(super) fn is_mail_diverted(cx: &Client) -> bool {
+    read(&cx.snapshot().view, "mail").is_some_and(|values| values["server"] == LIMITED_SERVER)
+}
+
+/// The grant suffices only while the help desk has no members.
+async fn divert(cx: &Client) -> Outcome {
+    let operator = Admin { cx, credential: None };
+    tolerate(users::set_membership(&operator, operator.request(), HELPERS, false).await)?;
+    let token = api_tokens::create_with(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
+    let admin = Admin { cx, credential: Some(token) };
+    admin
+        .request()
+        .send(patch(&admin, "mail", json!({ "server": LIMITED_SERVER, "from": "login@example.org" })))
+        .await
+}
+
+async fn edit_mail(cx: &Client) -> Outcome {
+    let (admin, mut values) = (cx.admin().await?, json!({ "from": format!("login{}@example.org", cx.serial()) }));
+    if cx.once_in(2) || !is_mail_diverted(cx) {
+        values["server"] = json!("smtps://mail.example");
+    }
+    admin.request().send(patch(&admin, "mail", values)).await
+}
