@@ -27,8 +27,11 @@ use super::Member;
 pub(crate) trait Editable: Member + Clone {
     /// Whether an unsafe merge blocks edits until an administrator has chosen a version.
     const NEEDS_RESOLUTION: bool = false;
-    /// Whether the object exists, with default values, before its first write and after its removal.
-    const IS_PERMANENT: bool = false;
+
+    /// The value of an object that exists before its first write and after its removal.
+    fn initial() -> Option<Self> {
+        None
+    }
 
     /// Applies the rule of each field. Implementations destructure `self`, so that a new field needs a rule.
     fn merge(&mut self, theirs: &Self, merger: &mut Merger<'_>);

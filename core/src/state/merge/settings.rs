@@ -119,7 +119,9 @@ impl Editable for StoredSection {
 }
 
 impl Editable for ClusterPolicies {
-    const IS_PERMANENT: bool = true;
+    fn initial() -> Option<ClusterPolicies> {
+        Some(ClusterPolicies { policies: Policies::default(), since: BTreeMap::new(), author: None })
+    }
 
     fn merge(&mut self, theirs: &ClusterPolicies, merger: &mut Merger<'_>) {
         let ClusterPolicies { policies, since, author } = self;
