@@ -6,7 +6,7 @@ use std::time::Duration;
 use data_encoding::BASE32_NOPAD;
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Change, Context, Outcome, Question, Refusal};
+use symbolon_core::ask::{Change, Refusal};
 use symbolon_core::config::{CUTOFF_TTL, Config, MAX_APP_PASSWORDS, Without};
 use symbolon_core::crdt::ExpiringMap;
 use symbolon_core::login::*;
@@ -14,22 +14,10 @@ use symbolon_core::replica::Table;
 use symbolon_core::state::{AppPassword, Capability, DenialReason, MAX_APP_PASSWORD_NAME_BYTES, Subject, View};
 use symbolon_core::testkit;
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
 
 const PASSWORD: &str = "a long enough secret";
 const DAY: Duration = Duration::from_secs(24 * 3600);
-
-struct Write(Change);
-
-impl Question for Write {
-    type Answer = ();
-
-    const NAME: &'static str = "write";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        Outcome::Done { answer: (), changes: vec![self.0.clone()] }
-    }
-}
 
 pub fn add_ldap_app(cluster: &mut Cluster, id: &str) {
     let client = new_client(&json!({ "client_name": id, "ldap": true })).expect("a valid profile");
@@ -216,14 +204,14 @@ fn revoking_one_password_or_denying_another_app_leaves_the_rest_valid() {
 fn cutoff_without_a_mark_is_made_permanent() {
     let mut cluster = cluster(1);
     let created = create(&mut cluster, 0);
-    cluster.ask(0, Write(Change::cut_off(Subject::User("eva"))));
+    cluster.ask(0, Write(vec![Change::cut_off(Subject::User("eva"))]));
     assert_eq!(check(&cluster, 0, &created.password), Err(AppPasswordDenial::Revoked));
     let session = sign_in(&mut cluster, 0);
     // Creating a password also removes revoked ones, so the test restores the first record.
     let id = AppPassword::cell_id("eva", &created.id);
     let record = cluster.nodes[0].view.get::<AppPassword>(&id).expect("it is stored").clone();
     let newer = cluster.ask(0, request(&session, "laptop")).expect("a valid request");
-    cluster.ask(0, Write(Change::put(id, &record).expect("a valid record")));
+    cluster.ask(0, Write(vec![Change::put(id, &record).expect("a valid record")]));
     cluster.kill(0);
     cluster.boot(0).expect("an intact disk");
     cluster.run_ms(20_000);

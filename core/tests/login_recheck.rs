@@ -10,7 +10,7 @@ use symbolon_core::login::*;
 use symbolon_core::state::Credential;
 use symbolon_core::time::Wall;
 
-use crate::common::cluster::Cluster;
+use crate::common::cluster::{Cluster, Write};
 use crate::login_app_passwords::{add_ldap_app, request};
 
 /// A question whose directory lookup has this answer.
@@ -29,18 +29,6 @@ impl<Q: Question> Question for WithAnswer<Q> {
                 outcome => return outcome,
             }
         }
-    }
-}
-
-struct Write(Change);
-
-impl Question for Write {
-    type Answer = ();
-
-    const NAME: &'static str = "write";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        Outcome::Done { answer: (), changes: vec![self.0.clone()] }
     }
 }
 
@@ -294,7 +282,7 @@ fn revoking_requires_both_lookups_to_agree_and_no_local_password() {
     fixture.directory = BTreeMap::from([(name(0), all[&name(0)].clone()), (name(1), DirectoryAccount::Active(None))]);
     let sub = fixture.cluster.nodes[0].view.user(&name(2)).expect("a user").sub;
     let password = Change::put(name(2), &Credential::new("local".into(), Wall(0), sub)).expect("a valid value");
-    fixture.cluster.ask(0, Write(password));
+    fixture.cluster.ask(0, Write(vec![password]));
     assert_eq!(fixture.apply(0, plan), [Rechecked::Unchanged; 4]);
     assert_eq!(fixture.signed_in(), [true; 4]);
 }

@@ -1,25 +1,17 @@
 //! Concurrent edits merge by field. The properties cover every field in the schema of every editable object.
 
+use rand_chacha::ChaCha8Rng;
+use rand_core::{Rng, SeedableRng};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use symbolon_core::admin::{AddUser, DeleteGroup, EditClient, EditGroup, ResolveConflict, SetMembership};
-use symbolon_core::ask::{Change, Context, Outcome, Question};
+use symbolon_core::ask::Change;
 use symbolon_core::config::{Config, Policies};
+use symbolon_core::crdt::{Dot, VersionVector};
 use symbolon_core::state::*;
 
-use crate::common::cluster::Cluster;
-
-struct Write(Vec<Change>);
-
-impl Question for Write {
-    type Answer = ();
-    const NAME: &'static str = "write";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        Outcome::Done { answer: (), changes: self.0.clone() }
-    }
-}
+use crate::common::cluster::{Cluster, Write};
 
 fn isolate(cluster: &mut Cluster, is_apart: bool) {
     cluster.run_ms(2_000);
@@ -64,6 +56,7 @@ fn sample(field: &str, schema: &Value) -> (Value, bool) {
         "saml_acs_indexes" => json!(["5", "7"]),
         "claim_types" => json!({ "a": "number" }),
         "contacts" | "default_acr_values" => json!(["a"]),
+        _ if is("indivisible") => json!(["a"]),
         "address" | "recipe" | "jwks" => json!({ "country": "DE" }),
         _ if is("array") || ["scope", "subjects", "claims"].contains(&field) => return (list(field, "bc"), true),
         _ if is("boolean") => json!(true),
@@ -73,7 +66,13 @@ fn sample(field: &str, schema: &Value) -> (Value, bool) {
     (value, false)
 }
 
+fn is_restriction(field: &str) -> bool {
+    ["mcp_blocked_clients", "two_factor_groups"].contains(&field)
+}
+
 struct Case {
+    /// The field under test, and the one that is edited concurrently.
+    fields: [String; 2],
     initial: Value,
     /// Each write with its node.
     writes: Vec<(usize, Value)>,
@@ -102,33 +101,152 @@ fn cases(schema: &Value, base: &Value, other: &str) -> Vec<Case> {
         let edits = [with(&initial, field, &value), with(&initial, other, &second)];
         for first in [0, 1] {
             let writes = vec![(0, edits[first].clone()), (1, edits[1 - first].clone())];
-            cases.push(Case { initial: initial.clone(), writes, expected: with(&edits[0], other, &second) });
+            cases.push(Case {
+                fields: [field.clone(), other.into()],
+                initial: initial.clone(),
+                writes,
+                expected: with(&edits[0], other, &second),
+            });
         }
         for seed in (0..6).filter(|_| is_list) {
             let node = |role: usize| (seed + role * (1 + seed / 3)) % 3;
             let writes = [(0, "bd"), (1, "abc"), (2, "abd"), (2, "ab")]
                 .map(|(role, names)| (node(role), with(&initial, field, &list(field, names))));
-            let is_restriction = ["mcp_blocked_clients", "two_factor_groups"].contains(&field.as_str());
-            let expected = with(&initial, field, &list(field, if is_restriction { "bcd" } else { "bc" }));
-            cases.push(Case { initial: initial.clone(), writes: writes.into(), expected });
+            let expected = with(&initial, field, &list(field, if is_restriction(field) { "bcd" } else { "bc" }));
+            cases.push(Case {
+                fields: [field.clone(), other.into()],
+                initial: initial.clone(),
+                writes: writes.into(),
+                expected,
+            });
         }
     }
     cases
 }
 
-fn check<T: Member>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
+fn put<T: Member>(id: usize, value: &T) -> Change {
+    Change::put(id.to_string(), value).expect("a valid value")
+}
+
+/// A cluster with one object for each case.
+fn populate<T: Member>(cases: &[Case], parse: fn(&Value) -> T) -> Cluster {
     let mut cluster = Cluster::of(3);
-    let put = |id: usize, value: &Value| Change::put(id.to_string(), &parse(value)).expect("a valid value");
-    let create = |(id, case): (usize, &Case)| {
-        [put(id, &case.initial), Change::put(id.to_string(), &Sub([1; 16])).expect("a valid value")]
-    };
+    let create = |(id, case): (usize, &Case)| [put(id, &parse(&case.initial)), put(id, &Sub([1; 16]))];
     cluster.ask(0, Write(cases.iter().enumerate().flat_map(create).collect()));
+    cluster.run_ms(2_000);
+    cluster
+}
+
+/// What a random edit switches on or off: a field's sample value, or an element of a list.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Switch<'a> {
+    Field(&'a str),
+    Element(&'a str, char),
+}
+
+impl Case {
+    fn switches(&self) -> Vec<Switch<'_>> {
+        // The element `b` stays, because some lists must not be empty.
+        let switches = |field| match self.initial[field] == list(field, "ab") {
+            true => vec![Switch::Element(field, 'a'), Switch::Element(field, 'c')],
+            false => vec![Switch::Field(field)],
+        };
+        self.fields.iter().map(String::as_str).flat_map(switches).collect()
+    }
+
+    fn is_on(&self, object: &Value, switch: Switch<'_>) -> bool {
+        match switch {
+            Switch::Field(field) => object[field] == self.expected[field],
+            Switch::Element(field, name) => {
+                object[field].to_string().split(|c: char| !c.is_alphabetic()).any(|word| word == name.to_string())
+            }
+        }
+    }
+
+    fn toggle(&self, object: &Value, switch: Switch<'_>) -> Value {
+        let mut edited = match switch {
+            Switch::Field(field) if self.is_on(object, switch) => with(object, field, &self.initial[field]),
+            Switch::Field(field) => with(object, field, &self.expected[field]),
+            Switch::Element(field, name) => {
+                let is_kept = |it: &char| self.is_on(object, Switch::Element(field, *it)) != (*it == name);
+                with(object, field, &list(field, &String::from_iter("abc".chars().filter(is_kept))))
+            }
+        };
+        edited.as_object_mut().expect("an object").retain(|_, value| !value.is_null());
+        edited
+    }
+}
+
+#[derive(Debug)]
+struct Toggle<'a> {
+    switch: Switch<'a>,
+    is_on: bool,
+    dot: Dot,
+    seen: VersionVector,
+}
+
+/// Random nodes edit what they currently read, while random links fail and recover.
+fn check_random_history<T: Member>(seed: u64, cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
+    let (mut cluster, mut random) = (populate(cases, parse), ChaCha8Rng::seed_from_u64(seed));
+    let mut draw = |count: usize| random.next_u32() as usize % count;
+    let mut histories = Vec::from_iter(cases.iter().map(|_| Vec::new()));
+    let read = |view: &View, id: usize| {
+        let is_suspended = view.conflicts().any(|it| it.is_suspended && *it.cell.id == id.to_string());
+        view.get::<T>(&id.to_string()).filter(|_| !is_suspended).map(show)
+    };
+    for _ in 0..10 {
+        [(0, 1), (0, 2), (1, 2)].into_iter().for_each(|(one, other)| cluster.split(one, other, draw(4) > 0));
+        for (id, case) in cases.iter().enumerate() {
+            let (node, switches) = (draw(3), case.switches());
+            let Some(object) = read(view(&cluster, node), id) else { continue };
+            let (switch, cell) = (switches[draw(switches.len())], CellId::of::<T>(id.to_string()));
+            let (own, seen) = (view(&cluster, node).identity.node, view(&cluster, node).cells.vector().clone());
+            cluster.ask(node, Write(vec![put(id, &parse(&case.toggle(&object, switch)))]));
+            let dot =
+                view(&cluster, node).cells.get(&cell).and_then(|it| it.context().find(|it| it.replica.node == own));
+            histories[id].push(Toggle {
+                switch,
+                is_on: !case.is_on(&object, switch),
+                dot: dot.expect("a write"),
+                seen,
+            });
+        }
+        cluster.run_ms(40_000);
+    }
+    isolate(&mut cluster, false);
+    for (id, case) in cases.iter().enumerate() {
+        let [merged, second, third] = [0, 1, 2].map(|node| read(view(&cluster, node), id));
+        assert_eq!([&merged, &merged], [&second, &third]);
+        let Some(merged) = merged else {
+            let keys = ["token_endpoint_auth", "jwks", "tls_client_auth", "issuer", "audience"];
+            assert!(keys.iter().any(|key| case.fields[0].starts_with(key)), "suspended: {:?}", histories[id]);
+            continue;
+        };
+        for switch in case.switches() {
+            let all = Vec::from_iter(histories[id].iter().filter(|it| it.switch == switch));
+            let last = Vec::from_iter(all.iter().filter(|it| !all.iter().any(|later| later.seen.knows(it.dot))));
+            let expected = match (&last[..], switch) {
+                ([], _) => case.is_on(&show(&parse(&case.initial)), switch),
+                ([only], _) => only.is_on,
+                (_, Switch::Element(field, _)) if last.iter().any(|it| it.is_on == is_restriction(field)) => {
+                    is_restriction(field)
+                }
+                _ => continue,
+            };
+            assert_eq!(case.is_on(&merged, switch), expected, "seed {seed}, {switch:?}: {:?}", histories[id]);
+        }
+    }
+}
+
+fn check<T: Member>(cases: &[Case], parse: fn(&Value) -> T, show: fn(&T) -> Value) {
+    (0..2).for_each(|seed| check_random_history(seed, cases, parse, show));
+    let mut cluster = populate(cases, parse);
     isolate(&mut cluster, true);
     for node in 0..3 {
         let writes = cases.iter().enumerate().flat_map(|(id, case)| case.writes.iter().map(move |write| (id, write)));
         cluster.ask(
             node,
-            Write(writes.filter(|(_, write)| write.0 == node).map(|(id, write)| put(id, &write.1)).collect()),
+            Write(writes.filter(|(_, write)| write.0 == node).map(|(id, write)| put(id, &parse(&write.1))).collect()),
         );
         cluster.run_ms(100);
     }
@@ -169,19 +287,24 @@ fn every_field_of_an_object_survives_and_no_removed_grant_returns() {
 }
 
 #[test]
-fn every_kind_of_setting_survives_and_no_removed_grant_returns() {
+fn every_setting_survives_and_no_removed_grant_returns() {
     let policies = |value: &Value| ClusterPolicies { policies: parse(value), since: [].into(), author: None };
     check(&cases(&schema_of::<Policies>(), &json!({}), "check_passwords"), policies, |it| json!(it.policies));
-    let keys = [
-        ("array", "groups allowed_groups realms"),
-        ("boolean", "trust_email new_users pkce require_nonce"),
-        ("string", "title issuer filter kerberos_realm hbac_group unknown"),
-    ];
-    let properties =
-        keys.iter().flat_map(|(kind, keys)| keys.split(' ').map(move |key| (key, json!({ "type": kind }))));
+    // The reference is generated from the node's table of options, which ends with the sections of the settings.
+    let reference = include_str!("../../docs/reference/configuration.md").split_once("## [pages]").unwrap().1;
+    let rows = reference.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` | "));
+    let properties = rows.chain([("realms", "array")]).map(|(key, rest)| {
+        let kind = match rest.split(' ').next().unwrap() {
+            "array" if !["groups", "allowed_groups", "realms"].contains(&key) => "indivisible",
+            "true" => "boolean",
+            kind => kind,
+        };
+        (key, json!({ "type": kind }))
+    });
     let section = |value: &Value| {
         let typed = |value: &Value| match value {
             Value::Bool(flag) => SettingValue::Flag(*flag),
+            Value::Number(_) => SettingValue::Number(parse(value)),
             Value::Array(_) => SettingValue::List(parse(value)),
             _ => SettingValue::Text(parse(value)),
         };
@@ -189,7 +312,31 @@ fn every_kind_of_setting_survives_and_no_removed_grant_returns() {
         StoredSection { settings: SectionSettings { values, secrets: [].into() }, ..Default::default() }
     };
     let schema = json!({ "properties": Value::from_iter(properties) });
-    check(&cases(&schema, &json!({}), "title"), section, |it| json!({ "values": format!("{:?}", it.settings) }));
+    check(&cases(&schema, &json!({}), "title"), section, |it| {
+        let plain = |value: &SettingValue| match value {
+            SettingValue::Flag(flag) => json!(flag),
+            SettingValue::Number(number) => json!(number),
+            SettingValue::List(items) => json!(items),
+            SettingValue::Text(text) => json!(text),
+        };
+        it.settings.values.iter().map(|(key, value)| (key.clone(), plain(value))).collect()
+    });
+}
+
+#[test]
+fn first_edits_of_different_policies_do_not_conflict() {
+    let mut cluster = Cluster::of(3);
+    isolate(&mut cluster, true);
+    for (node, policies) in
+        [json!({ "two_factor_grace_days": 90 }), json!({ "min_password_length": 20 })].iter().enumerate()
+    {
+        let policies = ClusterPolicies { policies: parse(policies), since: [].into(), author: None };
+        cluster.ask(node, Write(vec![put(0, &policies)]));
+    }
+    isolate(&mut cluster, false);
+    let merged = &view(&cluster, 2).get::<ClusterPolicies>("0").unwrap().policies;
+    assert_eq!(json!([merged.two_factor_grace_days, merged.min_password_length]), json!([90, 20]));
+    assert_eq!(view(&cluster, 2).conflicts().count(), 0);
 }
 
 fn edit(cluster: &mut Cluster, node: usize, id: &str, profile: Value) {
@@ -268,7 +415,9 @@ fn removal_survives_a_full_history_and_an_object_from_an_older_build() {
     for number in 0..80 {
         edit(&mut cluster, 0, &id, json!({ "audience": ["b", number.to_string()] }));
     }
-    edit(&mut cluster, 1, &id, json!({ "client_name": "New" }));
+    // Only the evicted entry shows that the first node also changed `a`.
+    edit(&mut cluster, 1, &id, json!({ "audience": ["b"] }));
+    edit(&mut cluster, 1, &id, json!({ "client_name": "New", "audience": ["a", "b"] }));
     isolate(&mut cluster, false);
     let app = view(&cluster, 2).get::<Client>(&id).unwrap();
     assert_eq!(json!([app.name, app.audience]), json!(["New", ["b", "79"]]));

@@ -45,6 +45,19 @@ impl Question for VoidAll {
     }
 }
 
+/// Makes changes without the checks of a request.
+pub struct Write(pub Vec<Change>);
+
+impl Question for Write {
+    type Answer = ();
+
+    const NAME: &'static str = "write";
+
+    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
+        Outcome::Done { answer: (), changes: self.0.clone() }
+    }
+}
+
 /// A question that reports something as missing, so that peers are asked for it before the answer.
 pub struct Miss(pub DataKey);
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use symbolon_core::admin::*;
 use symbolon_core::apps::forward_auth::{SignOutAtSite, SiteSignOut};
-use symbolon_core::ask::{Actor, Change, Context, Outcome, Question};
+use symbolon_core::ask::{Actor, Change};
 use symbolon_core::config::{Config, Registration, Upstream};
 use symbolon_core::login::{AppPasswordDenial, CreateAppPassword, LogInFromUpstream, Session, Vouched};
 use symbolon_core::oauth::{LogOutByRefreshToken, Revoke, TakeBack, verify};
@@ -14,21 +14,9 @@ use super::credentials::Response::*;
 use super::credentials::*;
 use super::events::{Condition, Event, add_authenticator};
 use super::fixture::*;
+use crate::common::cluster::Write;
 use crate::oauth_fixture::flow::present;
 use crate::oauth_fixture::{SECRET, basic, claims};
-
-/// Makes changes that no request of this build makes.
-struct Write(Vec<Change>);
-
-impl Question for Write {
-    type Answer = ();
-
-    const NAME: &'static str = "write";
-
-    fn decide(&self, _: &Context<'_>) -> Outcome<()> {
-        Outcome::Done { answer: (), changes: self.0.clone() }
-    }
-}
 
 impl Fixture {
     fn put<T: symbolon_core::state::Member>(&mut self, id: &str, value: &T) {
