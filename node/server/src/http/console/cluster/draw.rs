@@ -225,7 +225,9 @@ impl Scene<'_> {
         };
         let split = help.map(|help| Split { lead: text.split_lead(nodes), help });
         let peers = self.sample.nodes.iter().filter(|node| node.peer.is_some());
-        let peers = peers.map(|node| (&*node.name, node.problems())).filter(|(_, problems)| !problems.is_empty());
+        let is_listed = |problem: &&Condition| !super::has_own_notice(problem);
+        let peers = peers.map(|node| (&*node.name, Vec::from_iter(node.problems().into_iter().filter(is_listed))));
+        let peers = peers.filter(|(_, problems)| !problems.is_empty());
         Advice { around: self.around, split, flaws: self.flaws, peers: peers.collect() }
     }
 

@@ -163,7 +163,12 @@ fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
 /// The problems that this node currently reports.
 fn flaws(app: &App) -> Vec<String> {
     let is = ops::readiness(app);
-    is.reasons.into_iter().chain(is.alarms).map(|flaw| flaw.detail).collect()
+    is.reasons.into_iter().chain(is.alarms).filter(|flaw| !has_own_notice(flaw)).map(|flaw| flaw.detail).collect()
+}
+
+/// Whether the overview shows an alarm once for the whole cluster.
+fn has_own_notice(alarm: &symbolon_api::readiness::Condition) -> bool {
+    alarm.name == "edit_conflict"
 }
 
 impl App {
