@@ -262,6 +262,7 @@ pub enum Mutant {
     ContestedAliasResolves,
     AliasBeatsKey,
     AliasInherited,
+    DeletedNameClaimed,
     // Invitations of users and nodes.
     InvitationLimitIgnored,
     InvitationUsesLostInMerge,

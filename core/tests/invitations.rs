@@ -109,6 +109,29 @@ fn invalid_forms_use_nothing_and_valid_ones_create_users_up_to_the_limit() {
 }
 
 #[test]
+fn visitor_cannot_choose_a_former_reserved_or_misleading_name() {
+    let mut cluster = Cluster::of(2);
+    ["boss", "gmay"].into_iter().for_each(|name| add_user(&mut cluster, name, "shared@example.org", &[]));
+    let profile = json!({ "name": "Gina May-Berg" });
+    cluster.ask(0, EditUser { name: "gmay".into(), profile, password: None }).expect("a valid name");
+    cluster.ask(0, RenameUser { user: "boss".into(), name: "chief".into() }).expect("a free name");
+    cluster.ask(0, DeleteUser { name: "boss".into() }).expect("the user exists");
+    let invitation = cluster.ask(0, creation(9, &[])).expect("a valid invitation");
+    cluster.run_ms(2_000);
+    for name in ["Boss", "chief", "root", "*", "../etc", "-rf", "a b", "gina.may_berg", "gm\u{430}y", "\u{1d5c0}may"]
+    {
+        let fault = cluster.ask(1, form(&invitation, name)).expect_err(name);
+        assert!(matches!(&fault, InvitationFault::Invalid(invalid) if invalid.field == "user"), "{name}: {fault}");
+    }
+    for name in ["gina", "jörg.m-2", "иван", "लक्ष्मी"] {
+        cluster.ask(1, UseInvitation { name: "a\u{202e}b".into(), ..form(&invitation, name) }).expect(name);
+        let profile = cluster.nodes[1].view.user(name).expect("the visitor joined").profile;
+        assert_eq!([profile.name.as_deref(), profile.chosen_name.as_deref()], [Some("ab"); 2]);
+    }
+    ["boss", "chief", "root"].into_iter().for_each(|name| add_user(&mut cluster, name, "new@example.org", &[]));
+}
+
+#[test]
 fn creation_is_refused_beyond_each_limit_and_for_roles() {
     let mut cluster = Cluster::of(1);
     cluster.reconfigure(0, Config { helper_group: "desk".into(), ..config("n1") });

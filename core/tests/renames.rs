@@ -280,3 +280,44 @@ fn directory_user_signs_in_with_the_new_name_and_the_directory_takes_no_alias() 
         matches!(view.profile_source("ada"), Some(ProfileSource::Directory)) && view.profile_source("eva").is_none()
     );
 }
+
+#[test]
+fn groups_that_already_collide_keep_working_but_get_no_further_namesake() {
+    let mut cluster = cluster();
+    assert_eq!(add_group(&mut cluster, 0, "Staff"), Err(Refusal::Exists { what: "group", name: "staff".into() }));
+    partitioned(&mut cluster, |cluster| {
+        add_group(cluster, 0, "Ops").expect("free on this side");
+        add_group(cluster, 1, "ops").expect("free on this side");
+    });
+    for (key, alias) in [("Ops", "first"), ("ops", "second")] {
+        cluster.ask(0, EditGroup { name: key.into(), fields: json!({ "description": key }) }).expect("it exists");
+        cluster.ask(0, group(key, alias)).expect("a free name");
+        cluster.ask(0, group(key, key)).expect("its original name");
+        assert_eq!(view(&cluster).meant_group(key), key);
+    }
+    assert_eq!(view(&cluster).meant_group("OPS"), "OPS");
+    assert!(add_group(&mut cluster, 0, "OPS").is_err());
+}
+
+#[test]
+fn verified_addresses_and_former_names_are_withheld_by_claimant() {
+    use symbolon_core::state::Claimant::*;
+
+    let mut cluster = cluster();
+    let profile = json!({ "email": "ada@example.org", "email_verified": true });
+    cluster.ask(0, AddUser { name: "ada".into(), profile, groups: [].into(), password: None }).expect("a new user");
+    cluster.ask(0, DeleteUser { name: "tom".into() }).expect("the user exists");
+    for (by, gets_former_name) in [
+        (Administrator, true),
+        (UsersFile, true),
+        (Rename("eva"), true),
+        (Directory, true),
+        (Provider(Some("tom")), true),
+        (Provider(None), false),
+        (Visitor, false),
+    ] {
+        let is_free = |name| view(&cluster).claim_name(symbolon_core::state::Namespace::Users, name, by).is_ok();
+        assert_eq!(["new", "Ada@example.org", "Tom"].map(is_free), [true, false, gets_former_name], "{by:?}");
+    }
+    cluster.ask(0, user("ada", "ada@example.org")).expect("her own address");
+}

@@ -6,8 +6,7 @@ use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
 use crate::login::exposure;
 use crate::mutants::{self, Mutant};
-use crate::state::text::check_name;
-use crate::state::{Group, Membership, Namespace, ObjectKind, WriteKind};
+use crate::state::{Claimant, Group, Membership, Namespace, ObjectKind, WriteKind};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -47,16 +46,13 @@ impl Decision for EditGroup {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Group> {
-        check_name("group", &self.name)?;
         let known = on.state.get::<Group>(&self.name);
         let group = patched("group", known.unwrap_or(&Group::default()), &self.fields)?;
         if known.is_some() {
             let change = Change::edit(on.state, &self.name, &group)?;
             return Ok((group, change.into_iter().collect()));
         }
-        if on.state.is_reserved_for_group(&self.name) {
-            return Err(Refusal::Exists { what: "group", name: self.name.clone() }.into());
-        }
+        on.state.claim_name(Namespace::Groups, &self.name, Claimant::Administrator).map_err(Refusal::from)?;
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
         changes.extend(Change::disown(on.state, ObjectKind::Group, &self.name));
         // A former group of this name may have been renamed on another node while it was deleted.

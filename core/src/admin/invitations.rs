@@ -16,8 +16,8 @@ use crate::config::{MAX_OPEN_USER_INVITATIONS, MAX_USER_INVITATION_TTL, USER_INV
 use crate::fault::Invalid;
 use crate::login::exposure::Channel;
 use crate::state::{
-    Activity, Capability, CellId, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse, Member,
-    Membership, Profile, Rejection, Subject, UserInvitation, View, WriteKind, name, status,
+    Activity, Capability, CellId, Claimant, DataKey, Group, InvitationCreator, InvitationStatus, InvitationUse,
+    Member, Membership, Profile, Rejection, Subject, UserInvitation, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -276,17 +276,7 @@ impl UseInvitation {
         }
         // An unset flag would mean that an administrator entered the address, and password links could be sent to it.
         let email_verified = email.as_ref().map(|_| false);
-        Ok(Profile { name: filled(&self.name), email, email_verified, ..Profile::default() })
-    }
-
-    /// The login name. In addition to the checks of [`AddUser`], it must not displace any user's way to sign in.
-    fn login_name(&self, state: &View) -> Result<String, Invalid> {
-        let user = name::new_login_name(&self.username)?;
-        if user.contains('@') {
-            return Err(Invalid::new("user", "the username must not contain @"));
-        }
-        let is_free = state.is_unheard_of(&user) && !state.is_denied(status::USERS, &user);
-        if is_free { Ok(user) } else { Err(name_taken()) }
+        Ok(Profile { name: filled(&name::display_name(&self.name)), email, email_verified, ..Profile::default() })
     }
 }
 
@@ -317,11 +307,11 @@ impl Decision for UseInvitation {
 
     fn judge(&self, on: &Context<'_>) -> Decided<String, InvitationFault> {
         let (state, (id, invitation)) = (on.state, open(on, &self.secret)?);
-        let (user, profile) = (self.login_name(state)?, self.profile(state)?);
+        let (user, profile) = (name::form(&self.username), self.profile(state)?);
         let add = |password| {
             let (name, groups) = (self.username.clone(), state.invitation_groups(invitation));
             let question = AddUser { name, profile: json!(profile), groups, password };
-            question.judge(on).map_err(|stop| stop.map(as_form_fault))
+            question.add(on, Claimant::Visitor).map_err(|stop| stop.map(as_form_fault))
         };
         // Every field is checked before the slow work.
         add(None)?;

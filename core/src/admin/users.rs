@@ -13,9 +13,9 @@ use crate::login::{exposure, foreign_hash};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, CellId, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects, Group,
-    ImportedPassword, Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, WriteKind, name,
-    status,
+    AppPassword, CellId, Claimant, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects,
+    Group, ImportedPassword, Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, WriteKind,
+    name, status,
 };
 use crate::time::Wall;
 
@@ -88,16 +88,19 @@ impl Decision for AddUser {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Sub> {
-        if let Some(known) = on.state.namesake(&self.name) {
-            let is_alias = name::form(&known) != name::form(&self.name);
-            let name = if is_alias { name::form(&self.name) } else { known.to_string() };
-            return Err(Refusal::Exists { what: "user", name }.into());
-        }
-        let login_name = name::new_login_name(&self.name)?;
+        self.add(on, Claimant::Administrator)
+    }
+}
+
+impl AddUser {
+    /// Adds the user, whose names were chosen by this claimant.
+    pub(super) fn add(&self, on: &Context<'_>, by: Claimant<'_>) -> Decided<Sub> {
+        let login_name = on.state.claim_name(Namespace::Users, &self.name, by).map_err(Refusal::from)?;
         let mut profile = changed(&Profile::default(), &self.profile)?;
         let hash = hashed(self.password.as_ref(), &login_name, &profile, on)?;
         let shown = name::spelled(&self.name);
         profile.name = profile.name.or_else(|| Some(shown).filter(|shown| *shown != login_name));
+        profile.chosen_name = profile.name.clone().filter(|_| by == Claimant::Visitor);
         let sub = if mutants::on(Mutant::SubFromName) {
             Sub::of_file("", &login_name)
         } else {
@@ -255,6 +258,9 @@ impl Decision for DeleteUser {
         let passwords = on.state.stored_app_passwords(&self.name).map(|(id, _)| AppPassword::cell_id(&self.name, id));
         changes.extend(passwords.map(|id| Change::remove::<AppPassword>(&id)));
         changes.extend(on.state.alias_cells(Namespace::Users, &self.name).into_iter().map(Change::Remove));
+        changes.extend(
+            on.state.former_name_marks(&self.name).into_iter().map(|mark| Change::Put(mark, status::denied())),
+        );
         let pending = on.state.value(EmailChange::COLLECTION, &self.name);
         changes.extend(pending.map(|_| Change::remove::<EmailChange>(&self.name)));
         let accounts = on.state.listed_accounts(&self.name).into_iter();
@@ -300,7 +306,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
         let mut put = || -> Result<Vec<Change>, Refusal> {
             check_name("user", &user.name)?;
             let mut changes = vec![Change::put(user.name.as_str(), &origin)?];
-            if state.namesake(&user.name).is_some() {
+            if state.claim_name(Namespace::Users, &user.name, Claimant::UsersFile).is_err() {
                 return Ok(changes);
             }
             let profile = Profile { protected: user.protected.then_some(true), ..Profile::default() };
@@ -308,9 +314,11 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
             changes.extend(person(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
             for group in &user.groups {
                 check_name("group", group)?;
-                let group = state.group_key(group);
+                // A different spelling never grants a role.
+                let meant = state.meant_group(group);
+                let group = if state.confers_role(meant) { state.group_key(group) } else { meant };
                 let is_missing = state.get::<Group>(group).is_none();
-                if is_missing && state.is_reserved_for_group(group) {
+                if is_missing && state.claim_name(Namespace::Groups, group, Claimant::UsersFile).is_err() {
                     continue;
                 }
                 if is_missing && groups.insert(group.to_owned()) {

@@ -28,7 +28,7 @@ pub use revoking::is_revocation;
 
 use crate::crypto::Crypto;
 use crate::fault::Invalid;
-use crate::state::{Permission, TokenAccess, TokenDenial, View, WriteKind};
+use crate::state::{NameFault, Permission, TokenAccess, TokenDenial, View, WriteKind};
 use crate::time::Now;
 
 /// Named fields that a line of the audit trail records besides the subject. Never a secret.
@@ -166,6 +166,15 @@ pub enum UserDenial {
          sign in again, or use an API token"
     )]
     NotRecent,
+}
+
+impl From<NameFault> for Refusal {
+    fn from(fault: NameFault) -> Refusal {
+        match fault {
+            NameFault::Taken(namespace, name) => Refusal::Exists { what: namespace.noun(), name },
+            NameFault::Invalid(invalid) => invalid.into(),
+        }
+    }
 }
 
 impl Refusal {

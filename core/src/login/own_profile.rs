@@ -13,7 +13,7 @@ use super::session::Session;
 use crate::ask::{Change, Context, Decided, Decision, Details, Revocation, Stop};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::name::{email_address, is_invisible, spelled};
+use crate::state::name::{display_name, email_address};
 use crate::state::{Activity, DataKey, EmailChange, Member, Profile, Sub, User, View};
 use crate::time::Wall;
 
@@ -141,15 +141,6 @@ impl Decision for SetDisplayName {
         let change = Change::edit_profile(on.state, key, &profile);
         Ok(((), change.map_err(|refusal| Invalid::new("name", refusal.to_string()))?.into_iter().collect()))
     }
-}
-
-/// Removes invisible characters, which could reorder or disguise a name. Joiners stay, because several scripts need
-/// them.
-fn display_name(typed: &str) -> String {
-    const JOINERS: [char; 2] = ['\u{200c}', '\u{200d}'];
-    let is_kept = |char: &char| JOINERS.contains(char) || !is_invisible(*char);
-    let name: String = typed.chars().filter(is_kept).collect();
-    if spelled(&name).is_empty() { String::new() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") }
 }
 
 impl Decision for RequestEmailChange {

@@ -16,10 +16,7 @@ use crate::ask::{Change, Context, Decided, Decision, Stop};
 use crate::config::Upstream;
 use crate::fault::Invalid;
 use crate::state::name::{form, new_login_name};
-use crate::state::{
-    Activity, Collection, Credential, DataKey, Member, Membership, Origin, Profile, Sub, UpstreamIdentity, View,
-    status,
-};
+use crate::state::{Activity, Claimant, Credential, DataKey, Namespace, Sub, UpstreamIdentity, View};
 use crate::time::Wall;
 
 /// The most bytes of a generated login name, not counting its numeric suffix.
@@ -288,7 +285,7 @@ impl Vouched {
         let state = on.state;
         // A former owner of this account was deleted, or removed it. The new user gets another subject identifier.
         let before = state.last_upstream_identity(id).map(|last| (last.sub, last.changes));
-        let (user, sub) = (self.login_name(state, upstream), Sub::of_upstream(&state.config.cluster, id, before));
+        let (user, sub) = (self.login_name(state, upstream, id), Sub::of_upstream(&state.config.cluster, id, before));
         let mut changes = self.create_profile(state, upstream, &user, sub)?;
         changes.push(Change::put(user.as_str(), &sub)?);
         changes.extend(self.belongs_to(on, upstream, id, &user, sub)?);
@@ -322,9 +319,12 @@ impl Vouched {
         Ok(changes)
     }
 
-    /// A login name that nobody has or ever had here: the name at the provider, the e-mail address, or one of these with a number. It is in lower
+    /// An available login name: the name at the provider, the e-mail address, or one of these with a number. It is in lower
     /// case, so that nobody can look like somebody else. A whole address is taken only if it is verified, otherwise the part before the `@`.
-    fn login_name(&self, state: &View, upstream: &Upstream) -> String {
+    fn login_name(&self, state: &View, upstream: &Upstream, account: &str) -> String {
+        let former = state.last_upstream_identity(account).map(|last| last.user.as_str());
+        let by = if is_directory(state, upstream) { Claimant::Directory } else { Claimant::Provider(former) };
+        let is_free = |name: &str| state.claim_name(Namespace::Users, name, by).is_ok();
         let (there, email) = (self.text("preferred_username"), self.text("email"));
         let verified = email.clone().filter(|_| self.has_verified_email(upstream));
         let is_theirs =
@@ -334,11 +334,11 @@ impl Vouched {
         let mut names = [there.filter(is_theirs), verified.clone()].into_iter().chain(parts).flatten();
         let good = names.find_map(|typed| Some((new_login_name(&typed).ok()?, typed)));
         let (wished, typed) = good.unwrap_or_else(|| (self.upstream.clone(), self.upstream.clone()));
-        if is_free(state, &wished) && is_free(state, &typed) {
+        if is_free(&typed) {
             return wished;
         }
         let stem = wished[..wished.floor_char_boundary(MAX_STEM_BYTES)].trim_end();
-        let numbered = (2..=MAX_NUMBER).map(|number| format!("{stem}-{number}")).find(|name| is_free(state, name));
+        let numbered = (2..=MAX_NUMBER).map(|number| format!("{stem}-{number}")).find(|name| is_free(name));
         // The id of the account is unique, so this name is always free.
         numbered.unwrap_or_else(|| UpstreamIdentity::id(&self.upstream, &self.subject))
     }
@@ -350,17 +350,6 @@ impl Vouched {
             _ => Some(UpstreamFault::Ended),
         }
     }
-}
-
-/// Whether a login name is free: nobody has it in any spelling, and not even data of a deleted user are left under it.
-fn is_free(state: &View, name: &str) -> bool {
-    const ABOUT: [Collection; 5] =
-        [Profile::COLLECTION, Sub::COLLECTION, Credential::COLLECTION, Origin::COLLECTION, status::USERS];
-    let prefix = Membership::prefix(name);
-    let has_groups = state.ids(Membership::COLLECTION, &prefix).next().is_some_and(|id| id.starts_with(&prefix));
-    !has_groups
-        && state.is_unheard_of(name)
-        && ABOUT.iter().all(|collection| state.value(*collection, name).is_none())
 }
 
 /// Prints the account alone: the claims are personal data.

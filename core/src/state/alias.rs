@@ -226,10 +226,4 @@ impl View {
         let roles = [self.admin_group(), self.helper_group()];
         roles.into_iter().any(|role| role != group && form(role) == form(name))
     }
-
-    /// Whether an alias keeps a new group from having this name.
-    pub(crate) fn is_reserved_for_group(&self, name: &str) -> bool {
-        let is_role = name == self.admin_group() || name == self.helper_group();
-        !is_role && self.alias_owners(Namespace::Groups, name).iter().any(|(key, alias)| alias.name != *key)
-    }
 }

@@ -54,13 +54,31 @@ pub fn spelled(typed: &str) -> String {
 /// If the name has invisible characters between others, or is beyond the bounds of names.
 pub fn new_login_name(typed: &str) -> Result<String, Invalid> {
     let inner = typed.trim_matches(|char: char| char.is_whitespace() || is_invisible(char));
-    if let Some(hidden) = inner.chars().find(|char| is_invisible(*char)) {
-        let problem = format!("contains the invisible character U+{:04X}: type the name again", u32::from(hidden));
-        return Err(Invalid::new("user", problem));
-    }
+    check_visible("user", inner)?;
     let name = form(typed);
     check_name("user", &name)?;
     Ok(name)
+}
+
+pub(super) fn check_visible(field: &'static str, name: &str) -> Result<(), Invalid> {
+    let Some(hidden) = name.chars().find(|char| is_invisible(*char)) else { return Ok(()) };
+    let problem = format!("contains the invisible character U+{:04X}: type the name again", u32::from(hidden));
+    Err(Invalid::new(field, problem))
+}
+
+/// Whether two names have the same normalized form.
+pub(crate) fn is_same(one: &str, other: &str) -> bool {
+    let is_word = |name: &str| name.bytes().all(|byte| byte.is_ascii_graphic());
+    if is_word(one) && is_word(other) { one.eq_ignore_ascii_case(other) } else { form(one) == form(other) }
+}
+
+/// Removes invisible characters, which could reorder or disguise a name. Joiners stay, because several scripts need
+/// them.
+pub(crate) fn display_name(typed: &str) -> String {
+    const JOINERS: [char; 2] = ['\u{200c}', '\u{200d}'];
+    let is_kept = |char: &char| JOINERS.contains(char) || !is_invisible(*char);
+    let name: String = typed.chars().filter(is_kept).collect();
+    if spelled(&name).is_empty() { String::new() } else { name.split_whitespace().collect::<Vec<_>>().join(" ") }
 }
 
 /// Normalizes an e-mail address, by removing spaces at its ends.

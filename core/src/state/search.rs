@@ -48,6 +48,16 @@ impl View {
         called.map(|(user, _)| &**user).filter(|user| self.user(user).is_some())
     }
 
+    /// The display names in which a word begins with this normalized text.
+    pub(super) fn display_names_with<'a>(
+        &'a self,
+        text: &'a str,
+        part: &PeopleSlice,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let profiles = self.profiles(part).flat_map(|(_, cell)| cell.siblings());
+        profiles.filter_map(|sibling| told(sibling.value.raw())[0]).filter(move |name| begins(name, text))
+    }
+
     /// The cells of all profiles in a part of the list. Some may belong to login names without a user.
     pub(super) fn profiles<'a>(
         &'a self,

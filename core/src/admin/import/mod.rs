@@ -23,7 +23,7 @@ use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::config::MAX_IMPORT_BATCH;
 use crate::fault::Invalid;
 use crate::state::text::check_name;
-use crate::state::{ImportMarker, Member, View};
+use crate::state::{ImportMarker, Member, NameFault, View};
 
 /// Writes a batch of records, or nothing if any of them has an error.
 pub struct Import {
@@ -176,6 +176,15 @@ impl Pass<'_> {
     fn notify(&mut self, location: &str, name: &str, consequences: Vec<Consequence>) {
         let notice = |consequence| Notice { name: name.to_owned(), location: location.to_owned(), consequence };
         self.report.notices.extend(consequences.into_iter().map(notice));
+    }
+}
+
+impl From<NameFault> for Problem {
+    fn from(fault: NameFault) -> Problem {
+        match fault {
+            NameFault::Taken(namespace, name) => taken(namespace.noun(), &name),
+            NameFault::Invalid(invalid) => invalid.into(),
+        }
     }
 }
 

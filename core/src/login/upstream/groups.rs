@@ -7,8 +7,8 @@ use super::{Vouched, is_directory};
 use crate::ask::Change;
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::mutants::{self, Mutant};
-use crate::state::text::check_name;
-use crate::state::{Group, Membership, Namespace, Sub, UpstreamIdentity, View};
+use crate::state::name::{form, is_same};
+use crate::state::{Claimant, Group, Membership, Namespace, Sub, UpstreamIdentity, View};
 
 impl Vouched {
     /// The changes that put a user into the groups that the provider names, and take them out of the other groups that
@@ -27,7 +27,12 @@ impl Vouched {
         let managed = upstream.groups.iter().map(|(_, group)| group).chain(&upstream.managed_groups);
         let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect();
         let own = self.own_groups(state, upstream);
-        let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
+        let mut wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
+        // Of several spellings of one new name, only the first becomes a group.
+        let mut new = BTreeSet::new();
+        wanted.retain(|group| {
+            state.get::<Group>(group).is_some() || state.confers_role(group) || new.insert(form(group))
+        });
 
         let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
         let given = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
@@ -35,7 +40,7 @@ impl Vouched {
         // the directory stops listing it.
         let is_new = |group: &str| !belongs(group) || mutants::on(Mutant::DirectoryTakesAll);
         let gives = |group: &&String| !mapped.contains(group.as_str()) && (given.contains(*group) || is_new(group));
-        let gives: BTreeSet<String> = own.iter().filter(gives).cloned().collect();
+        let gives: BTreeSet<String> = own.intersection(&wanted).filter(gives).cloned().collect();
 
         let mut changes = create_missing(state, upstream, user, &wanted);
         let enters = wanted.iter().filter(|group| !belongs(group));
@@ -71,10 +76,10 @@ impl Vouched {
         let named = self.texts(&upstream.groups_claim);
         let mapped = upstream.groups.iter().filter(|(value, _)| contains(upstream, &named, value));
         let keys = mapped.map(|(_, group)| state.group_key(group));
-        keys.filter(|group| !is_alias(state, group)).map(str::to_owned).collect()
+        keys.filter(|group| is_usable(state, group, Claimant::Administrator)).map(str::to_owned).collect()
     }
 
-    /// The groups that have the same names here as in the directory. If a group exists in lower case, all spellings mean that one. Nobody becomes an
+    /// The groups that have the same names here as in the directory. Case is ignored unless there is an exact match. Nobody becomes an
     /// administrator or a helper just because a group elsewhere has the right name.
     fn own_groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
         if !is_directory(state, upstream) {
@@ -83,22 +88,26 @@ impl Vouched {
         let here = |name: &str| {
             let small = name.to_lowercase();
             let is_small = state.get::<Group>(name).is_none() && state.get::<Group>(&small).is_some();
-            if is_small { small } else { name.to_owned() }
+            // An alias is not followed, because renaming a local group must not give it the directory's members.
+            let namesake = || Some(state.meant_group(name)).filter(|key| is_same(key, name));
+            if is_small { small } else { namesake().unwrap_or(name).to_owned() }
         };
         let powers = [state.admin_group(), state.helper_group()].map(|group| group.to_lowercase());
         let has_power = |name: &String| powers.contains(&name.to_lowercase());
-        let is_usual =
-            |name: &String| check_name("group", name).is_ok() && !has_power(name) && !is_alias(state, name);
+        let is_usual = |name: &String| !has_power(name) && is_usable(state, name, Claimant::Directory);
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));
         let own = self.texts(Vouched::OWN_GROUPS).into_iter().map(here).filter(is_usual);
-        own.filter(|name| Some(name.as_str()) != hbac).collect()
+        own.filter(|name| {
+            hbac.is_none_or(|hbac| name != hbac && (!is_same(name, hbac) || state.get::<Group>(name).is_some()))
+        })
+        .collect()
     }
 }
 
-/// Whether a name is no group's key, and an alias keeps a new group from having it.
-fn is_alias(state: &View, name: &str) -> bool {
-    state.get::<Group>(name).is_none() && state.is_reserved_for_group(name)
+/// Whether a group with this key exists or can be created.
+fn is_usable(state: &View, name: &str, by: Claimant<'_>) -> bool {
+    state.get::<Group>(name).is_some() || state.claim_name(Namespace::Groups, name, by).is_ok()
 }
 
 /// Whether a provider's list of groups contains this one. Only GitHub's names are case-insensitive.

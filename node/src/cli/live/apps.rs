@@ -152,7 +152,11 @@ impl Add {
         }
         for (group, body) in wanted.groups() {
             let path = format!("/api/admin/groups/{}", segment(group));
-            let Applied { receipt, replicated, .. } = made(node, ("PUT", &path), Some(&body), &self.wait).await?;
+            let saved = made(node, ("PUT", &path), Some(&body), &self.wait).await;
+            let Ok(Applied { receipt, replicated, .. }) = saved else {
+                came = came.and(saved.map(drop));
+                continue;
+            };
             came = came.and(replicated);
             if receipt.changed && !node.json {
                 show::line(&format!("saved group {group}{}", holders(node, &receipt).await))?;

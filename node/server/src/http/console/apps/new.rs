@@ -8,7 +8,7 @@ use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_core::admin::{CreateGiven, Created, EditGroup, Given, new_client};
 use symbolon_core::ask::{Receipt, Refusal};
-use symbolon_core::state::{Client, Group};
+use symbolon_core::state::{Claimant, Client, Group, Namespace};
 use zeroize::Zeroizing;
 
 use super::access::{AccessSummary, names};
@@ -238,6 +238,7 @@ async fn by_recipe(
     form: &FormFields,
 ) -> Result<Response, Problems> {
     let (addresses, chosen) = (addresses(console, recipe, form)?, choices(console, recipe, form)?);
+    let chosen = with_existing_groups(console, recipe, chosen)?;
     let title = form.get("name").unwrap_or(&recipe.title);
     let id = if title == recipe.title { name.to_owned() } else { slug(title) };
     let typed = default_rule(console, recipe, &id, &chosen).into_iter().chain(rule(form)).collect();
@@ -264,6 +265,22 @@ async fn by_recipe(
     Ok(connected(console, &wanted.id, form, values, &last))
 }
 
+/// Spells the groups of a recipe's roles as the app will receive them, and checks that the missing ones can be created.
+fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) -> Result<Values, Problems> {
+    let view = console.view();
+    for role in &recipe.role {
+        let Some(group) = chosen.get_mut(&role.name) else { continue };
+        if !role.fixed {
+            *group = view.meant_group(group).to_owned();
+        }
+        if view.get::<Group>(group).is_none() {
+            let claimed = view.claim_name(Namespace::Groups, group, Claimant::Administrator);
+            claimed.map_err(|fault| Problems::one("", Refusal::from(fault)))?;
+        }
+    }
+    Ok(chosen)
+}
+
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
 /// stays in force.
 pub(super) fn rule(form: &FormFields) -> Map<String, Value> {
@@ -287,7 +304,8 @@ pub(super) async fn make_groups(
 ) -> Result<Option<Receipt>, Problems> {
     let mut last = None;
     for group in names(form.get("for").unwrap_or_default()) {
-        if console.view().get::<Group>(group).is_none() {
+        let view = console.view();
+        if view.get::<Group>(view.meant_group(group)).is_none() {
             last = make_group(console, group, json!({}), wait).await?.or(last);
         }
     }

@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use symbolon_core::admin::AddUser;
 use symbolon_core::state::name::{email_address, new_login_name};
-use symbolon_core::state::{Client, Group, View};
+use symbolon_core::state::{Claimant, Client, Group, Namespace, View};
 
 use super::super::apps::is_loopback;
 use super::super::frame::{Frame, Here};
@@ -69,9 +69,8 @@ impl InvitationForm {
         let of_address = email_address(&self.email).ok();
         let person = of_address.as_deref().and_then(|address| address.split('@').next()).map(str::to_owned);
         let of_name = self.name.split_whitespace().collect::<Vec<_>>().join(".");
-        let proposed = [person, of_address.clone(), Some(of_name)].into_iter().flatten();
-        let mut proposed = proposed.filter_map(|name| new_login_name(&name).ok());
-        proposed.find(|name| view.namesake(name).is_none())
+        let mut proposed = [person, of_address.clone(), Some(of_name)].into_iter().flatten();
+        proposed.find_map(|name| view.claim_name(Namespace::Users, &name, Claimant::Administrator).ok())
     }
 }
 

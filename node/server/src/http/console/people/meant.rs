@@ -17,9 +17,13 @@ pub(in crate::http::console) enum UserMatch {
 }
 
 /// Finds a person by their sign-in name, or else by a unique full name or e-mail address. Failing that, suggests people
-/// whose names start with the text.
+/// whose names start with the text. If the text spells one user's username and another's full name, both are suggested.
 pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &str) -> UserMatch {
-    if let Some(user) = view.find_user(typed) {
+    let named = view.find_user(typed);
+    // A suggestion is submitted as its exact username, and no display name competes with an address.
+    if let Some(user) =
+        named.as_deref().filter(|user| [*user, view.user_name(user)].contains(&typed) || typed.contains('@'))
+    {
         return UserMatch::One(user.to_string());
     }
     let wanted = form(typed);
@@ -35,6 +39,10 @@ pub(in crate::http::console) fn meant(console: &Console, view: &View, typed: &st
     };
     let some = |users: &mut dyn Iterator<Item = &str>| users.take(OFFERED).map(str::to_owned).collect::<Vec<_>>();
     let mut found = some(&mut called().filter(is_called_just_so));
+    if let Some(user) = named.as_deref().map(str::to_owned) {
+        found.retain(|other| *other != user);
+        return if found.is_empty() { UserMatch::One(user) } else { UserMatch::OneOf([vec![user], found].concat()) };
+    }
     // An administrator must check a name that its user chose, here or at a provider not trusted with addresses.
     let is_vouched = |user: &String| {
         view.user(user).is_some_and(|User { profile, .. }| {

@@ -1,0 +1,226 @@
+//! Decides whether a user or a group may get a name. Every creation and rename calls [`View::claim_name`]. Stored names
+//! are never checked again, so those that already collide keep working.
+
+use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
+
+use super::name::{check_visible, form, is_same, new_login_name};
+use super::text::check_name;
+use super::{
+    AppPassword, AppRule, Capability, CellId, Credential, Group, Member, Membership, Namespace, Origin, PeopleSlice,
+    Profile, Sub, View, status,
+};
+use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
+
+/// Usernames that apps, operating systems or mail servers (RFC 2142) treat as privileged.
+const RESERVED: &str = "abuse admin administrator anonymous helpdesk hostmaster nobody operator postmaster root \
+                        security superuser support symbolon system webmaster";
+/// The characters other than letters and digits in a visitor's username.
+const PUNCTUATION: [char; 3] = ['.', '-', '_'];
+
+/// Who chooses a name, which determines how strictly it is checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Claimant<'a> {
+    /// An administrator, directly or through an import, a configuration or a group mapping.
+    Administrator,
+    /// The users file, whose names are stored as written.
+    UsersFile,
+    /// An administrator who renames the user or the group with this key.
+    Rename(&'a str),
+    /// The directory, whose names the organization assigns.
+    Directory,
+    /// An account at a provider, with the key of the user to whom it last belonged.
+    Provider(Option<&'a str>),
+    /// A visitor with a reusable invitation.
+    Visitor,
+}
+
+/// Why a name cannot be claimed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NameFault {
+    /// The name is in use or reserved, in this spelling.
+    Taken(Namespace, String),
+    /// The name is not acceptable.
+    Invalid(Invalid),
+}
+
+impl From<Invalid> for NameFault {
+    fn from(invalid: Invalid) -> NameFault {
+        NameFault::Invalid(invalid)
+    }
+}
+
+impl Claimant<'_> {
+    fn owns(self, key: &str) -> bool {
+        self == Claimant::Rename(key)
+    }
+}
+
+impl View {
+    /// Checks a name for a new or renamed user or group, and returns the spelling to store.
+    ///
+    /// # Errors
+    /// If the name is malformed, or not available to this claimant.
+    pub fn claim_name(&self, namespace: Namespace, typed: &str, by: Claimant<'_>) -> Result<String, NameFault> {
+        let (name, holder) = match (namespace, by) {
+            // An owner can always return to its key, even if that is not normalized or collides with another.
+            (Namespace::Users, Claimant::Rename(key)) if is_same(typed, key) => return Ok(key.to_owned()),
+            (Namespace::Groups, Claimant::Rename(key)) if typed == key => return Ok(key.to_owned()),
+            (Namespace::Users, _) => (username(typed, by), self.user_collision(typed, by)),
+            (Namespace::Groups, _) => (Ok(typed.to_owned()), self.group_collision(typed, by)?),
+        };
+        match holder {
+            Some(spelling) => Err(NameFault::Taken(namespace, spelling)),
+            None => Ok(name?),
+        }
+    }
+
+    /// Like [`View::group_key`], but also finds the only group whose key differs from the text in case. It reads all
+    /// groups unless there is an exact match.
+    pub fn meant_group<'a>(&'a self, typed: &'a str) -> &'a str {
+        let key = self.group_key(typed);
+        if self.get::<Group>(key).is_some() || self.confers_role(key) {
+            return key;
+        }
+        let mut namesakes = self.group_namesakes(typed);
+        namesakes.next().filter(|_| namesakes.next().is_none()).unwrap_or(key)
+    }
+
+    /// The marks that record the other names of a user who is being deleted. The deletion's revocation marks the key.
+    pub(crate) fn former_name_marks(&self, key: &str) -> Vec<CellId> {
+        let aliases = self.aliases_of(Namespace::Users, key).into_iter().map(|alias| form(&alias.name));
+        let names = aliases.filter(|name| *name != form(key)).chain([form(key)]).filter(|name| name != key);
+        names.filter(|_| self.supports(Capability::APP_PASSWORDS)).map(|name| former_name_mark(&name)).collect()
+    }
+
+    fn user_collision(&self, typed: &str, by: Claimant<'_>) -> Option<String> {
+        if let Some(key) = self.key_namesake(typed).filter(|key| !by.owns(key)) {
+            return Some(key.to_string());
+        }
+        let name = form(typed);
+        let owner = if let Claimant::Rename(key) = by { key } else { "" };
+        let is_in_use = self.alias_owners(Namespace::Users, &name).iter().any(|(key, _)| !by.owns(key))
+            || self.is_address_of_another(&name, owner);
+        let is_withheld = || match by {
+            Claimant::Administrator | Claimant::UsersFile | Claimant::Rename(_) => false,
+            Claimant::Directory => self.has_leftovers(&name) || self.has_leftovers(typed),
+            Claimant::Provider(former) => {
+                self.has_leftovers(&name)
+                    || self.has_leftovers(typed)
+                    || former != Some(name.as_str()) && self.is_former_name(&name)
+            }
+            Claimant::Visitor => {
+                !self.is_unheard_of(&name)
+                    || self.is_denied(status::USERS, &name)
+                    || self.is_former_name(&name)
+                    || RESERVED.split(' ').any(|reserved| reserved == name)
+                    || self.is_display_name(&name)
+            }
+        };
+        (is_in_use || is_withheld()).then_some(name)
+    }
+
+    /// Whether the users file lists a name, or cells that a new user would inherit remain under it.
+    fn has_leftovers(&self, name: &str) -> bool {
+        let collections =
+            [Profile::COLLECTION, Sub::COLLECTION, Credential::COLLECTION, Origin::COLLECTION, status::USERS];
+        let prefix = Membership::prefix(name);
+        self.ids(Membership::COLLECTION, &prefix).next().is_some_and(|id| id.starts_with(&prefix))
+            || !self.is_unheard_of(name)
+            || collections.into_iter().any(|collection| self.value(collection, name).is_some())
+    }
+
+    /// Whether an unused name belonged to a user, for whom apps may still have an account.
+    fn is_former_name(&self, name: &str) -> bool {
+        let marks = [AppPassword::mark_cell(name, None), former_name_mark(name)];
+        let is_marked = marks.iter().any(|mark| self.value(mark.collection, &mark.id).is_some());
+        is_marked && !mutants::on(Mutant::DeletedNameClaimed)
+            || self.ids(Origin::COLLECTION, "").any(|key| is_same(key, name))
+    }
+
+    /// Whether a username spells a user's display name, as `gina.may` does for Gina May.
+    fn is_display_name(&self, name: &str) -> bool {
+        let words = |text: &str| form(&text.replace(PUNCTUATION, " "));
+        let wanted = words(name);
+        let Some(first) = wanted.split(' ').next().filter(|word| !word.is_empty()) else { return false };
+        self.display_names_with(first, &PeopleSlice::after("")).any(|shown| words(shown) == wanted)
+    }
+
+    fn group_collision(&self, name: &str, by: Claimant<'_>) -> Result<Option<String>, Invalid> {
+        if let Claimant::Rename(key) = by {
+            check_name("name", name)?;
+            check_visible("name", name)?;
+            if self.is_name_of_role(name, key) {
+                let problem =
+                    "this name is reserved for the administrator or help desk group: choose a different name";
+                return Err(Invalid::new("name", problem));
+            }
+        } else {
+            check_name("group", name)?;
+            // No other group's name may prevent a role's group from being created.
+            if self.confers_role(name) && self.value(Group::COLLECTION, name).is_none() {
+                return Ok(None);
+            }
+        }
+        if let Some(key) = self.group_namesakes(name).find(|key| !by.owns(key)) {
+            return Ok(Some(key.to_owned()));
+        }
+        if self.alias_owners(Namespace::Groups, name).iter().any(|(key, _)| !by.owns(key)) {
+            return Ok(Some(name.to_owned()));
+        }
+        if matches!(by, Claimant::Rename(key) if self.is_referenced(name, key)) {
+            let problem = "an access rule or a group mapping already uses this name: remove it there, or choose a different name";
+            return Err(Invalid::new("name", problem));
+        }
+        Ok(None)
+    }
+
+    /// Whether a rule or a mapping uses a name for a group that does not exist yet, and so not for the group `key`.
+    fn is_referenced(&self, name: &str, key: &str) -> bool {
+        let rules = self.ids(AppRule::COLLECTION, "").flat_map(|client| self.app_rules(client)).flatten();
+        let in_rules = rules.flat_map(|rule| rule.groups.iter().flatten());
+        let sources = self.upstreams().chain(self.directory());
+        let in_mappings = sources.flat_map(|source| source.groups.iter().map(|(_, group)| group));
+        self.group_key(name) != key && in_rules.chain(in_mappings).any(|other| other != key && is_same(other, name))
+    }
+
+    fn group_namesakes<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.ids(Group::COLLECTION, "").map(|key| &**key).filter(move |key| is_same(key, name))
+    }
+}
+
+/// No app has an empty ID, so this mark revokes nothing of a user who is concurrently created with the name.
+fn former_name_mark(name: &str) -> CellId {
+    AppPassword::mark_cell(name, Some(""))
+}
+
+fn username(typed: &str, by: Claimant<'_>) -> Result<String, Invalid> {
+    match by {
+        Claimant::UsersFile => check_name("user", typed).map(|()| typed.to_owned()),
+        Claimant::Rename(_) => new_login_name(typed).map_err(|invalid| Invalid::new("name", invalid.problem)),
+        Claimant::Visitor => new_login_name(typed).and_then(|name| check_visitor_characters(&name).map(|()| name)),
+        Claimant::Administrator | Claimant::Directory | Claimant::Provider(_) => new_login_name(typed),
+    }
+}
+
+/// Refuses characters that an app could read as a pattern or a path, and common substitutes for Latin letters.
+fn check_visitor_characters(name: &str) -> Result<(), Invalid> {
+    if name.contains('@') {
+        return Err(Invalid::new("user", "the username must not contain @"));
+    }
+    let is_allowed = |char: char| char.is_alphanumeric() || is_combining_mark(char) || PUNCTUATION.contains(&char);
+    let is_styled = |char: char| !char.is_ascii() && std::iter::once(char).nfkc().all(|plain| plain.is_ascii());
+    let is_greek_or_cyrillic = |char: char| matches!(char, '\u{370}'..='\u{52f}');
+    let is_mixed = name.contains(is_greek_or_cyrillic) && name.contains(|char: char| char.is_ascii_alphabetic());
+    if !name.starts_with(char::is_alphanumeric)
+        || !name.chars().all(is_allowed)
+        || name.contains(is_styled)
+        || is_mixed
+    {
+        let problem = "the username must begin with a letter or a digit, and contain only letters of one alphabet, \
+                       digits, dots, hyphens and underscores";
+        return Err(Invalid::new("user", problem));
+    }
+    Ok(())
+}
