@@ -2,7 +2,7 @@
 
 use symbolon_core::mutants::Mutant::*;
 
-use super::member::Noticed::InWhole;
+use super::member::Noticed::{ByTurmoilSeeds, InWhole};
 use super::member::{CatalogueEntry, bug};
 use crate::worlds::core_mode::Planted::Core;
 
@@ -19,6 +19,9 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("alias-inherited", Core(AliasInherited), InWhole(plan!("regressions/conflicting-renames")))
         .does("A re-created user has the name that their predecessor got while being deleted.")
         .breaks("guarantee: a new user inherits nothing from a deleted one"),
+    bug("deleted-name-claimed", Core(DeletedNameClaimed), ByTurmoilSeeds(0))
+        .does("A visitor with an invitation link takes the name of a deleted user.")
+        .breaks("guarantee: a visitor cannot pass for another user"),
     bug("email-link-outlives-cutoff", Core(EmailLinkOutlivesCutoff), InWhole(plan!("regressions/own-email-change")))
         .does("An email confirmation link still works after the user's password was changed.")
         .breaks("guarantee: a credential is invalid once what it depends on has changed"),

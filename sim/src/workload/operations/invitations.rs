@@ -11,7 +11,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
     operation("add-invitation", 3, "CALLER creates an invitation", |cx| Box::pin(create(cx))).routine(),
     operation("revoke-invitation", 1, "CALLER revokes an invitation", |cx| Box::pin(revoke(cx)))
         .after(&["add-invitation"]),
-    operation("use-invitation", 1, "a visitor joins as USER", |cx| Box::pin(join(cx)))
+    operation("use-invitation", 1, "a visitor joins as USER or under a new name", |cx| Box::pin(join(cx)))
         .after(&["add-invitation", "delete-user"])
         .users(&["jan", "jana"]),
 ];
@@ -49,7 +49,10 @@ async fn revoke(cx: &Client) -> Outcome {
 }
 
 async fn join(cx: &Client) -> Outcome {
-    let (user, invitation, password) = (cx.user, cx.any_of(&INVITATION)?, cx.new_password());
+    let (invitation, password) = (cx.any_of(&INVITATION)?, cx.new_password());
+    // A name of the population is refused unless its user has never existed.
+    let unused = format!("x{}x", cx.serial());
+    let user = if cx.once_in(4) { cx.user } else { unused.as_str() };
     let send = async {
         if cx.is_http() {
             let fields = [("username", user), ("name", user), ("password", &password)];
@@ -60,12 +63,15 @@ async fn join(cx: &Client) -> Outcome {
             .await
             .map(drop)
     };
+    if user != cx.user {
+        return cx.with(&invitation).revokes([invitation.scope()]).send(send).await;
+    }
     cx.with(&invitation)
         .needs(!exists(user))
         .creates_user(user, &[])
         .revokes([invitation.scope()])
         .send(send)
         .await?;
-    cx.issue_password(user, &password);
+    cx.issue_password(cx.user, &password);
     Ok(())
 }

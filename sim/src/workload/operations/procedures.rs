@@ -84,6 +84,7 @@ procedures! {
     "withhold-grants" "an API token attempts changes that require a grant",
     "assist-user" "the help desk revokes an app password and sends a link",
     "reserve-names" "an administrator renames a user and a group, and reuses their names",
+    "claim-names" "a visitor and a script try names that belong to others",
     "patch-objects" "a script patches objects and pages through lists",
     "invite-visitors" "visitors use up an invitation link",
     "email-links" "a user receives links by email and changes the address",
