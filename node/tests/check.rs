@@ -79,6 +79,18 @@ fn a_sign_in_works_across_three_nodes_and_fails_where_one_is_down() {
 }
 
 #[test]
+fn sign_in_passes_under_the_strictest_policies() {
+    let trio = Trio::start();
+    let policies =
+        ["two_factor=everyone", "two_factor_grace_days=0", "min_password_length=128", "check_passwords=true"];
+    trio.ends(0, &[&["settings", "set", "policies"][..], &policies].concat(), "", 0);
+    let (code, report, errors) = check(&trio, &["sign-in"]);
+    assert_eq!(code, Some(0), "{report} {errors}");
+    assert!(report["steps"].to_string().contains("second factor"), "{report}");
+    leaves_nothing(&trio, &[0]);
+}
+
+#[test]
 fn a_node_that_hangs_or_is_cut_off_is_named() {
     let trio = Trio::start();
     let third = Pid::from_child(&trio.nodes[2].as_ref().expect("it runs").0);

@@ -254,6 +254,29 @@ fn what_changed_is_listed_after_a_node_was_in_wrong_hands() {
 }
 
 #[test]
+fn compromise_response_completes_under_policies_and_a_dead_peer_and_can_be_repeated() {
+    let mut cluster = Cluster::begin();
+    for name in ["n2", "n3"] {
+        cluster.init(name, free_address());
+        let invitation = cluster.invite("n1");
+        cluster.serve(name, Some(&invitation));
+    }
+    let policies =
+        ["two_factor=everyone", "two_factor_grace_days=0", "min_password_length=128", "check_passwords=true"];
+    let set = [&["settings", "set", "policies"][..], &policies].concat();
+    cluster.until("the policies are saved", |cluster| cluster.ask("n1", &set)["changed"] == true);
+    cluster.running.truncate(1);
+    let expel = ["--json", "node", "expel", "n3", "--keep", "n2", "--compromised"];
+    for (wait, code) in [(&["--wait", "all", "--timeout", "1"][..], 3), (&[], 0)] {
+        let output = cluster.with_key("n1", &[&expel[..], wait].concat());
+        let mut documents = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>().flatten();
+        let length = documents.find_map(|document| document["password"].as_str().map(str::len));
+        assert_eq!((output.status.code(), length), (Some(code), Some(128)), "{output:?}");
+    }
+    assert!(cluster.ask("n1", &["user", "link", "admin"])["link"].is_string());
+}
+
+#[test]
 fn members_are_put_out_by_id_and_kept_though_there_are_many() {
     let cluster = Cluster::begin();
     let crypto = crypto::production();

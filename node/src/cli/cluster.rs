@@ -171,16 +171,23 @@ impl Bootstrap {
     ) -> Result<BootstrapNode, String> {
         let origin = origin.trim_end_matches('/').to_owned();
         let endpoint = ("GET", "/api/gossip/kem-info");
-        let info = Reply::new(&origin, endpoint, ask_started(client, &origin, endpoint, None).await?.body);
+        let info =
+            Reply::new(&origin, endpoint, ask_started(client, &origin, endpoint, None).await?.success(&origin)?.body);
         // The seed includes the cluster name and issuer, so that other nodes can reject an incompatible peer.
         let (seed, NodeName { name }): (Peer, _) = (info.decode()?, info.decode()?);
         let found = seed.node_id.clone();
         if id.is_some_and(|id| id != found) {
             return Err(format!("a different node responds at that address: {name} ({found})"));
         }
-        let who =
-            json!(Credentials { username: self.user.clone(), password: password.to_owned().into(), code: None });
-        let session = ask_started(client, &origin, ("POST", "/api/auth/login"), Some(&who)).await?;
+        let mut who = Credentials { username: self.user.clone(), password: password.to_owned().into(), code: None };
+        let endpoint = ("POST", "/api/auth/login");
+        let mut answer = ask_started(client, &origin, endpoint, Some(&json!(who))).await?;
+        if answer.body["error"] == "second_factor_required" {
+            let code = ask_password(&format!("Unused authenticator app code or recovery code for {origin}"));
+            who.code = Some(code.map_err(|failure| failure.message().to_owned())?);
+            answer = ask_started(client, &origin, endpoint, Some(&json!(who))).await?;
+        }
+        let session = answer.success(&origin)?;
         let cookie =
             session.cookie.ok_or_else(|| format!("{origin}: the sign-in response contains no session cookie"))?;
         Ok(BootstrapNode { id: found, origin, cookie, seed, name })
@@ -237,7 +244,7 @@ async fn ask_started(
         let answer = client.ask(origin, endpoint, None, body).await?;
         let is_starting = answer.status == 503 || answer.body["registered"] == false;
         if !is_starting || begin.elapsed() > START {
-            return answer.success(origin);
+            return Ok(answer);
         }
         tokio::time::sleep(POLL).await;
     }

@@ -19,6 +19,7 @@ use zeroize::Zeroizing;
 
 use super::changed::Since;
 use super::issuer_warning::IssuerWarning;
+use super::password::{self, MAX_REQUIRED_CHARS};
 use super::reach::{RemoteNode, now, segment};
 use super::show::{self, column, field};
 use super::{WaitArgs, change, invitations};
@@ -32,6 +33,8 @@ const PATIENCE: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(200);
 /// Statements in one request.
 const AT_ONCE: usize = 16;
+/// The lengths at which a generated password is tried. Only the node knows the policy that it enforces.
+const PASSWORD_CHARS: [usize; 4] = [24, 32, 64, MAX_REQUIRED_CHARS];
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum NodeCommand {
@@ -287,16 +290,29 @@ async fn expel(
         .chain(leaving.iter().map(|member| says(&*key, StatementKind::Remove, member)))
         .collect::<Result<_, _>>()?;
     let out: Vec<String> = leaving.iter().map(|member| described(member)).collect();
-    tell(node, said, &wait, &format!("expelled {}", out.join(", "))).await?;
+    let expelled = tell(node, said, &wait, &format!("expelled {}", out.join(", "))).await;
     let ids: Vec<&str> = leaving.iter().map(|member| member.node_id.as_str()).collect();
     if !compromised {
+        expelled?;
         advise(node, &leaving)?;
         return if since.is_given() { since.read(node, &ids).await?.show(node) } else { Ok(()) };
     }
+    // A slow peer must not delay the resets.
+    if !matches!(expelled, Ok(()) | Err(Failure::Lagging(_))) {
+        return expelled;
+    }
     // The changed entries are read first, because the next steps change entries, too.
-    let changed = since.read(node, &ids).await?;
-    start_over(node, &out).await?;
-    changed.show(node)
+    let changed = since.read(node, &ids).await;
+    let mut steps = start_over(node, &out).await;
+    steps.push(changed.and_then(|changed| changed.show(node)));
+    let problems: Vec<&str> = steps.iter().filter_map(|step| step.as_ref().err()).map(Failure::message).collect();
+    if problems.is_empty() {
+        return expelled;
+    }
+    Err(Failure::Failed(format!(
+        "the nodes were expelled, but these steps failed:\n  {}\nTo finish, run the same command again",
+        problems.join("\n  ")
+    )))
 }
 
 /// Prints the manual steps that remain after a node was expelled.
@@ -314,29 +330,55 @@ fn advise(node: &RemoteNode, out: &[&Member]) -> Result<(), Failure> {
 }
 
 /// Invalidates everything that an attacker with a stolen node may have read or made, as far as a command can.
-async fn start_over(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
-    let wait = WaitArgs::default();
+/// Every step can be repeated, and runs even if an unrelated one has failed. Returns the outcome of each.
+async fn start_over(node: &RemoteNode, out: &[String]) -> Vec<Result<(), Failure>> {
     let done = "revoked all sessions, and replaced the wrapping keys";
-    let ended = change(node, ("DELETE", "/api/admin/sessions"), None, &wait, done).await?;
-    let RevokedSessions { administrators } = ended.decode()?;
-    for name in &administrators {
-        let password = URL_SAFE_NO_PAD.encode(&crypto::production().bytes::<18>()[..]);
-        let user = format!("/api/admin/users/{}", segment(name));
-        let update = UserBody { password: Some(password.clone().into()), ..UserBody::default() };
-        node.ask(("PATCH", &user), Some(&json!(update))).await?;
-        node.ask(("DELETE", &format!("{user}/factors")), None).await?;
-        match node.json {
-            true => show::json(&json!({ "administrator": name, "password": &password }))?,
-            false => show::line(&format!("administrator {name} has the password {password}, and no second factor"))?,
+    let ended = change(node, ("DELETE", "/api/admin/sessions"), None, &WaitArgs::default(), done).await;
+    let mut steps = Vec::new();
+    match ended.and_then(|reply| Ok(reply.decode::<RevokedSessions>()?)) {
+        Ok(RevokedSessions { administrators }) => {
+            for name in &administrators {
+                let named = |failure: Failure| format!("cannot reset administrator {name}: {}", failure.message());
+                steps.push(reset_administrator(node, name).await.map_err(named).map_err(Failure::Failed));
+            }
+        }
+        Err(failure) => steps.push(Err(failure)),
+    }
+    steps.push(list_secrets(node).await);
+    steps.push(super::saml::report_compromise(node).await);
+    steps.push(advise_after_compromise(node, out));
+    steps
+}
+
+/// The password is replaced first, so that an interruption never leaves the old one without its second factor.
+async fn reset_administrator(node: &RemoteNode, name: &str) -> Result<(), Failure> {
+    let user = format!("/api/admin/users/{}", segment(name));
+    let mut password = Zeroizing::default();
+    for chars in PASSWORD_CHARS {
+        password = password::generate(chars);
+        let update = UserBody { password: Some(password.clone()), ..UserBody::default() };
+        match node.ask(("PATCH", &user), Some(&json!(update))).await {
+            Ok(_) => break,
+            Err(failure) if chars < MAX_REQUIRED_CHARS && failure.message().starts_with("password: ") => {}
+            Err(failure) => return Err(failure),
         }
     }
-    list_secrets(node).await?;
-    super::saml::report_compromise(node).await?;
+    node.ask(("DELETE", &format!("{user}/factors")), None).await?;
+    let password = password.as_str();
+    match node.json {
+        true => show::json(&json!({ "administrator": name, "password": password })),
+        false => show::line(&format!("administrator {name} has the password {password}, and no second factor")),
+    }
+}
+
+fn advise_after_compromise(node: &RemoteNode, out: &[String]) -> Result<(), Failure> {
     if node.json {
         return Ok(());
     }
     show::line(&format!(
-        "Also replace the secrets that an attacker could have read on {}: users' passwords and TOTP secrets, client \
+        "If a policy requires two-factor authentication, each administrator also needs an enrollment link: run \
+         `symbolon user link NAME`.\n\
+         Also replace the secrets that an attacker could have read on {}: users' passwords and TOTP secrets, client \
          secrets and the TLS key. Remove the node from your load balancer.\n\
          Review the changes below, and use a backup to revert any that are not legitimate. Run `symbolon \
          node changed` on the other members too, because each lists only the changes that it received.",
@@ -377,7 +419,8 @@ fn described(member: &Member) -> String {
 /// statements before it.
 async fn tell(node: &RemoteNode, said: Vec<String>, wait: &WaitArgs, done: &str) -> Result<(), Failure> {
     let path = "/api/admin/members/statements";
-    let (first, last) = said.split_at(said.len().saturating_sub(1) / AT_ONCE * AT_ONCE);
+    // The last request is full, so that an interruption does not separate the removals at the end.
+    let (first, last) = said.split_at(said.len().saturating_sub(AT_ONCE));
     for some in first.chunks(AT_ONCE) {
         node.ask(("POST", path), Some(&json!(Statements { statements: some.to_vec() }))).await?;
     }

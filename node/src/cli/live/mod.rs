@@ -23,6 +23,7 @@ mod logo;
 mod mail;
 pub(super) mod members;
 mod names;
+mod password;
 mod plain;
 mod protocol_apps;
 mod reach;

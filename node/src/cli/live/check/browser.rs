@@ -68,6 +68,11 @@ impl Browser {
         self.send(place, request.body(Full::from(body))).await
     }
 
+    /// The address of a path below the issuer URL.
+    pub(super) fn address(&self, path: &str) -> String {
+        format!("{}{path}", self.root)
+    }
+
     /// Whether a session cookie is kept.
     pub(super) fn is_signed_in(&self) -> bool {
         [SESSION, COOKIE_OVER_TLS].iter().any(|name| self.cookies.contains_key(*name))
@@ -131,6 +136,12 @@ impl BrowserResponse {
         let form =
             self.html.split_once("<form").and_then(|(_, rest)| rest.split_once("</form>")).map(|(form, _)| form);
         form.and_then(Form::read).ok_or_else(|| self.complaint())
+    }
+
+    /// The text between two pieces of markup.
+    pub(super) fn text_between(&self, begin: &str, end: &str) -> Result<String, String> {
+        let found = self.html.split_once(begin).and_then(|(_, rest)| rest.split_once(end));
+        found.map(|(text, _)| unescaped(text)).ok_or_else(|| self.complaint())
     }
 
     /// What the page tells people.

@@ -5,7 +5,10 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use data_encoding::BASE32_NOPAD;
 use serde_json::Value;
+use symbolon_api::users::PasswordLink;
+use symbolon_core::login::totp;
 use symbolon_core::oauth::challenge;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
@@ -158,6 +161,10 @@ impl Golden<'_> {
             .await?;
         let form = self.step("shows the sign-in page", async |at| browser.open(at, &next).await?.form()).await?;
         let next = self.step("signs the user in", async |at| browser.submit(at, &form, &login).await?.next()).await?;
+        let next = match browser.is_signed_in() {
+            true => next,
+            false => self.step("sets up a second factor", async |at| self.enroll(browser, at, &next).await).await?,
+        };
         let code = self
             .step("issues an authorization code", async |at| code_in(&browser.open(at, &next).await?.next()?, &state))
             .await?;
@@ -166,6 +173,24 @@ impl Golden<'_> {
         let subject = self.verify(&tokens, &nonce).await?;
         self.step("returns the user's claims", async |at| self.is_the_person(at, &tokens, &subject).await).await?;
         Ok(tokens)
+    }
+
+    /// Sets up the TOTP secret that a policy requires, and returns the address at which the sign-in continues. The
+    /// enrollment link makes this independent of the grace period.
+    async fn enroll(&self, browser: &mut Browser, at: &CheckedNode, next: &str) -> Result<String, String> {
+        let path = format!("/api/admin/users/{}/enrollment-link", self.things.name);
+        let reply =
+            self.check.node.ask(("POST", &path), None).await.map_err(|failure| failure.message().to_owned())?;
+        let link = reply.decode::<PasswordLink>()?.link.ok_or("the response has no enrollment link")?;
+        let link = browser.address(&format!("/ui/enroll/{}", link.rsplit('/').next().unwrap_or_default()));
+        browser.open(at, &link).await?;
+        let next = browser.open(at, next).await?.next()?;
+        let form = browser.open(at, &next).await?.form()?;
+        let page = browser.submit(at, &form, &[]).await?;
+        let secret = page.text_between("<code>", "</code>")?.replace(' ', "");
+        let secret = BASE32_NOPAD.decode(secret.as_bytes()).map_err(|_| "the TOTP secret is not valid base32")?;
+        let done = browser.submit(at, &page.form()?, &[("code", &totp::code(&secret, reach::now()))]).await?;
+        done.text_between("<a class=\"btn go\" href=\"", "\"")
     }
 
     async fn redeem(&self, place: &CheckedNode, code: &str, verifier: &str) -> Result<Tokens, String> {

@@ -13,8 +13,8 @@ use zeroize::Zeroizing;
 use super::app::CheckApp;
 use super::{Check, CheckedNode};
 use crate::cli::Failure;
-use crate::cli::live::all;
 use crate::cli::live::reach::segment;
+use crate::cli::live::{all, password};
 use crate::cli::reply::Reply;
 use symbolon_server::crypto::provider as crypto;
 
@@ -98,7 +98,7 @@ impl Things {
     fn new(kind: CheckAppKind) -> Things {
         let random = crypto::production().bytes::<6>();
         let name = random.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        let (password, client_secret) = (random_text(), Zeroizing::default());
+        let (password, client_secret) = (password::generate(password::MAX_REQUIRED_CHARS), Zeroizing::default());
         Things { kind, name: format!("check-{name}"), password, client_secret, begun: Vec::new() }
     }
 
