@@ -87,10 +87,10 @@ impl View {
         namesakes.next().filter(|_| namesakes.next().is_none()).unwrap_or(key)
     }
 
-    /// The marks that record the other names of a user who is being deleted. The deletion's revocation marks the key.
+    /// The marks that record the names of a user who is being deleted.
     pub(crate) fn former_name_marks(&self, key: &str) -> Vec<CellId> {
         let aliases = self.aliases_of(Namespace::Users, key).into_iter().map(|alias| form(&alias.name));
-        let names = aliases.filter(|name| *name != form(key)).chain([form(key)]).filter(|name| name != key);
+        let names = aliases.filter(|name| *name != form(key)).chain([form(key)]);
         names.filter(|_| self.supports(Capability::APP_PASSWORDS)).map(|name| former_name_mark(&name)).collect()
     }
 
@@ -108,12 +108,12 @@ impl View {
             Claimant::Provider(former) => {
                 self.has_leftovers(&name)
                     || self.has_leftovers(typed)
-                    || former != Some(name.as_str()) && self.is_former_name(&name)
+                    || former != Some(name.as_str()) && self.is_marked(&former_name_mark(&name))
             }
             Claimant::Visitor => {
                 !self.is_unheard_of(&name)
                     || self.is_denied(status::USERS, &name)
-                    || self.is_former_name(&name)
+                    || self.may_be_former_name(&name)
                     || RESERVED.split(' ').any(|reserved| reserved == name)
                     || self.is_display_name(&name)
             }
@@ -131,12 +131,16 @@ impl View {
             || collections.into_iter().any(|collection| self.value(collection, name).is_some())
     }
 
-    /// Whether an unused name belonged to a user, for whom apps may still have an account.
-    fn is_former_name(&self, name: &str) -> bool {
-        let marks = [AppPassword::mark_cell(name, None), former_name_mark(name)];
-        let is_marked = marks.iter().any(|mark| self.value(mark.collection, &mark.id).is_some());
-        is_marked && !mutants::on(Mutant::DeletedNameClaimed)
+    /// Whether an unused name may have belonged to a user, for whom apps may still have an account. A deletion by an
+    /// older build leaves only its revocation mark, which can also be written for a name that no user had.
+    fn may_be_former_name(&self, name: &str) -> bool {
+        self.is_marked(&former_name_mark(name))
+            || self.is_marked(&AppPassword::mark_cell(name, None))
             || self.ids(Origin::COLLECTION, "").any(|key| is_same(key, name))
+    }
+
+    fn is_marked(&self, mark: &CellId) -> bool {
+        self.value(mark.collection, &mark.id).is_some() && !mutants::on(Mutant::DeletedNameClaimed)
     }
 
     /// Whether a username spells a user's display name, as `gina.may` does for Gina May.
