@@ -291,6 +291,7 @@ pub enum Mutant {
     ShownUserUnchecked,
     LinkFormUsesLatestLink,
     ConsoleDenyAllAllowsAll,
+    StaleFormOverwrites,
     // Groups of people.
     GroupsToldToAll,
     GroupsUnfiltered,

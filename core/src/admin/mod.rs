@@ -20,6 +20,7 @@ mod node_invitations;
 mod nodes;
 mod plain;
 mod policies;
+mod precondition;
 mod recovery;
 mod register;
 mod rename;
@@ -53,6 +54,7 @@ pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitati
 pub use nodes::{PeerInfo, PinPeer, Terms};
 pub use plain::{PutPlain, RemovePlain};
 pub use policies::SetPolicies;
+pub use precondition::{Conditional, Editable, Precondition, PreconditionFailed};
 pub use recovery::{AcceptDatabase, DuringBootstrap, Resume, Review, bootstrap_view};
 pub use register::{Manage, ManageRegistration, REGISTRATION_SCOPE, Register};
 pub use rename::{RenameGroup, RenameUser};

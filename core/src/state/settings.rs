@@ -117,6 +117,17 @@ impl SectionName {
         }
     }
 
+    /// The keys that identify the server and account to which a secret belongs.
+    pub fn secret_binding(&self, secret: &str) -> &'static [&'static str] {
+        match (self, secret) {
+            (SectionName::Mail, "password") => &["server", "plain", "ca", "user"],
+            (SectionName::Mail, _) => MAIL_OAUTH,
+            (SectionName::Directory, _) => &["urls", "plain", "ca", "bind_dn"],
+            (SectionName::Upstream(_), _) => &["type", "issuer", "base_url", "token_endpoint", "client_id"],
+            (SectionName::Pages | SectionName::Keycloak, _) => &[],
+        }
+    }
+
     /// Whether users sign in through this section's server.
     pub fn is_user_source(&self) -> bool {
         !self.identity_keys().is_empty()
@@ -195,17 +206,14 @@ impl SectionSettings {
         let has = |key: &str| self.values.contains_key(key);
         let mut kept = Vec::new();
         for (key, secret) in stored.secrets.iter().filter(|(key, _)| is_omitted(key)) {
-            let (is_used, binding): (bool, &[&str]) = match (section, key.as_str()) {
-                (SectionName::Mail, "password") => {
-                    (has("user") && !has("oauth_token_url"), &["server", "plain", "ca", "user"])
-                }
-                (SectionName::Mail, _) => (has("oauth_token_url"), MAIL_OAUTH),
-                (SectionName::Directory, _) => (has("bind_dn"), &["urls", "plain", "ca", "bind_dn"]),
-                (SectionName::Upstream(_), _) => {
-                    (true, &["type", "issuer", "base_url", "token_endpoint", "client_id"])
-                }
-                (SectionName::Pages | SectionName::Keycloak, _) => (false, &[]),
+            let is_used = match (section, key.as_str()) {
+                (SectionName::Mail, "password") => has("user") && !has("oauth_token_url"),
+                (SectionName::Mail, _) => has("oauth_token_url"),
+                (SectionName::Directory, _) => has("bind_dn"),
+                (SectionName::Upstream(_), _) => true,
+                (SectionName::Pages | SectionName::Keycloak, _) => false,
             };
+            let binding = section.secret_binding(key);
             match self.first_difference(stored, binding).filter(|_| !mutants::on(Mutant::SecretFollowsServer)) {
                 _ if !is_used => {}
                 None => kept.push((key.clone(), secret.clone())),
