@@ -4,6 +4,7 @@ mod account;
 mod admin;
 mod apps;
 mod console;
+mod edit_form;
 mod login;
 mod middleware;
 mod oauth;

@@ -253,7 +253,7 @@ texts! {
         not_yours_lead(link)
     }
     save_bar: SaveBar {
-        save, unsaved
+        save, unsaved, conflict(field, value)
     }
     groups: Groups {
         title, lead, group, members, new, name, name_help, description, create, none, none_lead, more

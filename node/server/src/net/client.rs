@@ -36,6 +36,8 @@ pub struct NodeResponse {
     pub status: u16,
     /// The cookie that the answer set, as it has to be sent back.
     pub cookie: Option<Zeroizing<String>>,
+    /// The `ETag` header.
+    pub etag: Option<String>,
     /// The body, `null` if it is no JSON.
     pub body: Value,
 }
@@ -215,7 +217,8 @@ impl NodeResponse {
         let cookie = response.headers().get(header::SET_COOKIE).and_then(|value| value.to_str().ok());
         let cookie = cookie.and_then(|value| value.split(';').next()).map(|pair| Zeroizing::new(pair.to_owned()));
         let body = serde_json::from_slice(response.body()).unwrap_or(Value::Null);
-        NodeResponse { status: response.status().as_u16(), cookie, body }
+        let etag = response.headers().get(header::ETAG).and_then(|value| value.to_str().ok()).map(str::to_owned);
+        NodeResponse { status: response.status().as_u16(), cookie, etag, body }
     }
 
     /// The answer, if its status is a success.

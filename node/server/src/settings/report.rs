@@ -24,7 +24,11 @@ impl LiveSettings {
 
     /// A section as it applies on this node; `None` for a provider that does not exist.
     pub fn describe(&self, name: &SectionName) -> Option<SettingsSection> {
-        let view = self.handle.view();
+        self.describe_in(&self.handle.view(), name)
+    }
+
+    /// Like [`Self::describe`], for a given state.
+    pub(crate) fn describe_in(&self, view: &View, name: &SectionName) -> Option<SettingsSection> {
         let (source, mut section, logo) = if view.is_overridden(name) {
             let local = self.node_settings().and_then(|node| node.local_sections().remove(name)).unwrap_or_default();
             let mut section = without_secrets(&local.settings);
@@ -41,7 +45,7 @@ impl LiveSettings {
         if let Some(logo) = logo.filter(|_| *name == SectionName::Pages) {
             section.values.insert("logo".to_owned(), Value::String(STANDARD.encode(logo)));
         }
-        let warnings = section_warnings(&view, name).into_iter().map(|warning| warning.detail).collect();
+        let warnings = section_warnings(view, name).into_iter().map(|warning| warning.detail).collect();
         Some(SettingsSection { section: name.to_string(), source: source.to_owned(), warnings, ..section })
     }
 

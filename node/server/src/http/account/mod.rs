@@ -21,7 +21,9 @@ use qrcode::QrCode;
 use qrcode::render::svg;
 use serde::Deserialize;
 use serde_json::json;
-use symbolon_core::admin::{EndListedSession, EndSessions};
+use symbolon_core::admin::{
+    EndListedSession, EndSessions, {Conditional, Precondition},
+};
 use symbolon_core::ask::{Actor, Question};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::webauthn::Answer;
@@ -231,8 +233,15 @@ impl Person {
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
+        self.apply_if(Vec::new(), question).await
+    }
+
+    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, question: Q) -> Result<T, ApiError>
+    where
+        Q: Question<Answer = Result<T, AccountFault>>,
+    {
         let actor = Actor::User(self.session.user.clone());
-        let (answer, _) = self.app.ask(actor.clone(), question, Some(soon())).await?;
+        let answer = self.app.ask(actor.clone(), Conditional(preconditions, question), Some(soon())).await?.0?;
         if let Err(fault) = &answer {
             self.app.note_refusal(&actor, Q::NAME, self.session.user.clone(), &fault.to_string());
         }
@@ -284,6 +293,10 @@ impl Person {
     }
 
     fn page(&self, query: &str, problem: Option<Words<'_>>) -> Response {
+        self.page_with(query, problem, ProfileSection::of(&self.app, &self.app.handle.view(), &self.session.user))
+    }
+
+    fn page_with(&self, query: &str, problem: Option<Words<'_>>, section: ProfileSection<'_>) -> Response {
         let (view, now, text) = (self.app.handle.view(), self.app.now(), &*self.app.text);
         let Session { user, authenticated, expires, .. } = &self.session;
         let profile = view.user(user).map(|user| user.profile.clone()).unwrap_or_default();
@@ -301,7 +314,7 @@ impl Person {
             user,
             name: profile.name.unwrap_or_else(|| view.user_name(user).to_owned()),
             email: profile.email,
-            profile: ProfileSection::of(&self.app, &view, user),
+            profile: section,
             is_admin: view.is_admin(user),
             done: value("done").and_then(|what| done(&self.app, what)),
             problem,

@@ -2,11 +2,13 @@
 //! the page on which a link confirms a new address.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
+use symbolon_core::admin::Editable;
 use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{
     CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
@@ -18,9 +20,10 @@ use zeroize::Zeroizing;
 use super::form::AccountForm;
 use super::{Instead, Person, shown_moment};
 use crate::http::ApiError;
+use crate::http::edit_form::{self, Basis, Edit, Snapshot};
 use crate::http::login::people::{go, not_now, render, tell};
 use crate::http::login::session::SameOrigin;
-use crate::http::middleware::read::{self, Named, soon};
+use crate::http::middleware::read::{self, FormFields, Named, soon};
 use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::pages::mails::{About, Recipient};
 use crate::http::pages::{Pages, Site};
@@ -45,6 +48,7 @@ pub(super) fn routes() -> Routes {
 /// The values of `templates/account/profile.html`.
 pub(super) struct ProfileSection<'a> {
     pub(super) display_name: String,
+    pub(super) basis: Basis,
     pub(super) is_verified: bool,
     /// Explains which source manages the profile, if the user cannot edit it.
     pub(super) managed: Option<Words<'a>>,
@@ -59,6 +63,7 @@ impl<'a> ProfileSection<'a> {
         let pending = view.pending_email(user, app.now());
         ProfileSection {
             display_name: profile.and_then(|profile| profile.name.clone()).unwrap_or_default(),
+            basis: name_snapshot(view, user).unwrap_or_default().basis(),
             is_verified: profile.is_some_and(|profile| profile.verified_address().is_some()),
             managed: view.profile_source(user).map(|source| match source {
                 ProfileSource::Directory => text.in_directory(),
@@ -112,10 +117,31 @@ impl Person {
     }
 }
 
-async fn set_name(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {
-    let name = form.get("name").unwrap_or_default().to_owned();
-    let saved = person.apply(SetDisplayName { session: person.session.clone(), name }).await;
-    saved.map(|()| person.show_done("name")).map_err(|error| person.refuse_field("name", &error))
+fn name_snapshot(view: &View, user: &str) -> Option<Snapshot> {
+    Some(Snapshot::default().text("name", view.user(user)?.profile.name.as_deref().unwrap_or_default()))
+}
+
+async fn set_name(AccountForm(person, sent): AccountForm) -> Response {
+    let (mut form, user) = (FormFields::default(), &person.session.user);
+    for name in ["name", edit_form::FIELD] {
+        form.set(name, sent.get(name));
+    }
+    let (object, save) = (Editable::User(user.clone()), |edit| save_name(&person, edit));
+    edit_form::submit(&person.app, &form, object, |view| name_snapshot(view, user), save).await
+}
+
+async fn save_name(person: &Person, edit: Arc<Edit>) -> Response {
+    let display_name = edit.form.get("name").unwrap_or_default().to_owned();
+    let question = SetDisplayName { session: person.session.clone(), name: display_name.clone() };
+    match edit.commit(|precondition| person.apply_if(vec![precondition], question)).await {
+        Ok(()) => person.show_done("name"),
+        Err(error) if error.status == 409 => {
+            let stored = ProfileSection::of(&person.app, &edit.view, &person.session.user);
+            let section = ProfileSection { display_name, basis: edit.basis.clone(), ..stored };
+            (StatusCode::CONFLICT, person.page_with("open=name", None, section)).into_response()
+        }
+        Err(error) => person.refuse_field("name", &error),
+    }
 }
 
 async fn request_change(AccountForm(person, form): AccountForm) -> Result<Response, Instead> {

@@ -9,11 +9,14 @@ use hyper::header::{HeaderValue, LOCATION};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use symbolon_api::clients::{ClientResponse, ClientSecret, CreatedClient};
-use symbolon_core::admin::{CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
+use symbolon_core::admin::{
+    CreateGiven, Created, DeleteClient, EditClient, Editable, Given, RotateSecret, new_client,
+};
 use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Client, Scope, SecondFactor, View};
 
 use super::access::{EffectiveRule, rule_of};
+use super::conditional::tagged;
 use super::page::Page;
 use super::read_only::{self, ReadOnly};
 use super::routing::{Need, Routes, get, post};
@@ -91,8 +94,9 @@ fn render_one(view: &View, id: &str) -> Option<ClientResponse> {
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {
-    let client = render_one(&app.handle.view(), &id).ok_or_else(|| not_found("client", &id))?;
-    Ok(to_json(client).into_response())
+    let view = app.handle.view();
+    let client = render_one(&view, &id).ok_or_else(|| not_found("client", &id))?;
+    Ok(tagged(&view, &Editable::App(id), client))
 }
 
 async fn connection(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {

@@ -3,19 +3,20 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use serde_json::{Map, Value};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
-use symbolon_core::admin::{DeleteGroup, EditGroup, SetRoleGroups};
+use symbolon_core::admin::{DeleteGroup, EditGroup, Editable, SetRoleGroups};
 use symbolon_core::state::{Client, Group, Member as _, Namespace, Profile, View};
 
+use super::conditional::tagged;
 use super::names::{aliases, current_name, group_key};
 use super::page::Page;
 use super::read_only::ReadOnly;
 use super::routing::{Need, Routes, get};
 use super::{Admin, change, done, not_found, receipt_alone, users, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
-use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::middleware::reply::fields_of;
 use crate::http::{ApiError, App};
 
 /// `symbolon group show --json` adds `members` to the response.
@@ -44,7 +45,7 @@ pub(super) fn routes() -> Routes {
 async fn show_roles(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
     let [admin_group, helper_group] = [view.admin_group(), view.helper_group()].map(|key| Some(key.to_owned()));
-    to_json(RoleGroupNames { admin_group, helper_group }).into_response()
+    tagged(&view, &Editable::RoleGroups, RoleGroupNames { admin_group, helper_group })
 }
 
 async fn set_roles(
@@ -91,7 +92,7 @@ async fn list_members(
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
     let (name, view) = (group_key(&app, &name), app.handle.view());
     let group = view.get::<Group>(&name).ok_or_else(|| not_found("group", &name))?;
-    Ok(to_json(render(&view, &name, group)).into_response())
+    Ok(tagged(&view, &Editable::Group(name.clone()), render(&view, &name, group)))
 }
 
 async fn edit(

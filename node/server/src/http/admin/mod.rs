@@ -7,6 +7,7 @@ pub(super) mod app_passwords;
 mod audit;
 pub(super) mod bearer;
 mod clients;
+pub(super) mod conditional;
 mod configuration;
 mod directory;
 pub(super) mod enrolment;
@@ -54,7 +55,7 @@ use hyper::StatusCode;
 use hyper::http::request::Parts;
 use serde::Serialize;
 use symbolon_api::receipt::{self, WithReceipt};
-use symbolon_core::admin::{OnBehalfOf, Principal};
+use symbolon_core::admin::{Conditional, OnBehalfOf, Precondition, Principal};
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::login::{AccountFault, Session};
 use symbolon_core::state::{Activity, Permission, View};
@@ -98,15 +99,16 @@ pub(super) fn routes() -> middleware::routing::Routes {
 }
 
 /// A caller who meets the [`Need`] of an admin route: the operator, an API token, or a user with their session.
+/// The request's preconditions apply to each of its changes.
 #[derive(Clone)]
-pub(super) struct Admin(Actor, Option<Arc<Session>>);
+pub(super) struct Admin(Actor, Option<Arc<Session>>, Vec<Precondition>);
 
 impl FromRequestParts<Arc<App>> for Admin {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Admin, ApiError> {
         let admin = match actor_without_session(parts) {
-            Some(actor) => Admin(actor, None),
+            Some(actor) => Admin(actor, None, Vec::new()),
             None => Admin::of(&Signed::from_request_parts(parts, app).await?.0),
         };
         let parameters = RawPathParams::from_request_parts(parts, &()).await.ok();
@@ -121,7 +123,7 @@ impl FromRequestParts<Arc<App>> for Admin {
             admin.require_recent(app, path, message)?;
         }
         input::check(parts)?;
-        Ok(admin)
+        Ok(Admin(admin.0, admin.1, conditional::preconditions(app, parts, target)?))
     }
 }
 
@@ -140,7 +142,7 @@ impl Admin {
 
     /// The user of this session. The core authorizes each of their changes.
     pub(super) fn of(session: &Session) -> Admin {
-        Admin(Actor::User(session.user.clone()), Some(Arc::new(session.clone())))
+        Admin(Actor::User(session.user.clone()), Some(Arc::new(session.clone())), Vec::new())
     }
 
     fn principal(&self) -> Principal {
@@ -174,7 +176,9 @@ where
     T: Send + 'static,
 {
     let (actor, subject) = (admin.0.clone(), question.subject());
-    let (answer, receipt) = app.ask(actor.clone(), OnBehalfOf(admin.principal(), question), wait.concern()).await?;
+    let question = OnBehalfOf(admin.principal(), question);
+    let (answer, receipt) = app.ask(actor.clone(), Conditional(admin.2, question), wait.concern()).await?;
+    let answer = answer?;
     if let Err(refusal) = &answer
         && Q::is_worth_a_line(&answer)
     {

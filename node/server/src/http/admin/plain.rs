@@ -6,15 +6,16 @@ use axum::extract::State;
 use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::plain::PlainEntry;
-use symbolon_core::admin::{PutPlain, RemovePlain};
+use symbolon_core::admin::{Editable, PutPlain, RemovePlain};
 use symbolon_core::state::{Kind, PlainKind, View};
 
+use super::conditional::tagged;
 use super::page::Page;
 use super::read_only::ReadOnly;
 use super::routing::{Need, Routes, get};
 use super::{Admin, change, done, not_found, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
-use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::middleware::reply::fields_of;
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly { fixed: &[("id", None)], status: &[], copy_marker: None };
@@ -25,8 +26,9 @@ pub(super) fn routes() -> Routes {
             list(&app.handle.view(), kind, plain, page)
         };
         let show = move |State(app): State<Arc<App>>, _: Admin, Named(id): Named| async move {
-            let shown = member(&app.handle.view(), kind, plain, &id);
-            shown.map(to_json).ok_or_else(|| not_found(plain.noun, &id))
+            let view = app.handle.view();
+let shown = member(&view, kind, plain, &id).ok_or_else(|| not_found(plain.noun, &id));
+            shown.map(|entry| tagged(&view, &Editable::Plain(kind, id), entry))
         };
         let put = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, Params(wait), Json(fields)| {
             put(app, admin, kind, id, fields, wait)

@@ -27,14 +27,13 @@ type Values = BTreeMap<String, Value>;
 
 /// The cluster's policies, with every key. A file never overrides them, so a warning reports what this node's file
 /// tightens.
-pub(in crate::http) fn section(app: &App) -> SettingsSection {
-    let view = app.handle.view();
+pub(in crate::http) fn section(view: &View) -> SettingsSection {
     let (policies, stored) = (view.cluster_policies(), view.stored_policies().count());
     let concurrent = "the policies were changed concurrently, and the stricter value of each key applies: review and \
                       save them";
     let mut warnings: Vec<String> = (stored > 1).then(|| concurrent.to_owned()).into_iter().collect();
     warnings.extend(file_warning(&policies, view.config.policies.as_ref()));
-    warnings.extend(group_warning(&view, &policies));
+    warnings.extend(group_warning(view, &policies));
     let source = if stored == 0 { "default" } else { "cluster" }.to_owned();
     SettingsSection {
         section: SECTION.to_owned(),
@@ -64,8 +63,7 @@ pub(in crate::http) async fn delete(app: &App, admin: Admin, wait: &Wait) -> Res
 }
 
 /// The keys that this node's file tightens. Saving them adopts the file's section into the cluster.
-pub(in crate::http) fn file_values(app: &App) -> Values {
-    let view = app.handle.view();
+pub(in crate::http) fn file_values(view: &View) -> Values {
     tightened(&view.cluster_policies(), view.config.policies.as_ref())
 }
 

@@ -9,11 +9,12 @@ use hyper::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
-use symbolon_core::admin::{RemoveSettings, SaveSettings, SectionUpdate};
+use symbolon_core::admin::{Editable, RemoveSettings, SaveSettings, SectionUpdate};
 use symbolon_core::ask::{Receipt, Refusal, Unavailable};
 use symbolon_core::fault::Invalid;
-use symbolon_core::state::SectionName;
+use symbolon_core::state::{SectionName, View};
 
+use super::conditional::{atomically, tagged};
 use super::routing::{Need, Routes, get, post};
 use super::{Admin, change, not_found, policies, receipt_alone, with_receipt};
 use crate::http::middleware::read::{self, Named, Params, Wait};
@@ -53,15 +54,25 @@ pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
     let fixed = [SectionName::Mail, SectionName::Directory, SectionName::Pages].into_iter().filter_map(describe);
     let providers = app.settings.provider_sections().into_iter().filter_map(describe);
     let keycloak = describe(SectionName::Keycloak).filter(|section| section.source == "cluster");
-    fixed.chain([policies::section(app)]).chain(keycloak).chain(providers).collect()
+    fixed.chain([policies::section(&app.handle.view())]).chain(keycloak).chain(providers).collect()
 }
 
 /// One section, as it applies on this node.
 pub(in crate::http) fn section(app: &App, name: &str) -> Result<SettingsSection, ApiError> {
+    section_in(app, &app.handle.view(), name)
+}
+
+/// The object that a section's name refers to.
+pub(super) fn object(name: &str) -> Result<Editable, ApiError> {
+    if name == policies::SECTION { Ok(Editable::Policies) } else { section_name(name).map(Editable::Section) }
+}
+
+/// Like [`section`], for a given state.
+pub(in crate::http) fn section_in(app: &App, view: &View, name: &str) -> Result<SettingsSection, ApiError> {
     if name == policies::SECTION {
-        return Ok(policies::section(app));
+        return Ok(policies::section(view));
     }
-    app.settings.describe(&section_name(name)?).ok_or_else(|| not_found("section", name))
+    app.settings.describe_in(view, &section_name(name)?).ok_or_else(|| not_found("section", name))
 }
 
 /// Validates submitted values in combination with the cluster's value of the section.
@@ -88,8 +99,12 @@ pub(in crate::http) async fn save(
     } else if app.handle.view().is_overridden(&section_name(name)?) {
         return Err(overridden());
     } else {
-        let update = resolve(app, name, &body.values, mode)?.into_update();
-        save_all(app, admin, vec![update], body.same_users, wait).await?
+        let save = |admin, view: Arc<View>| async move {
+            let candidate = Candidate::resolve(&view, &section_name(name)?, &body.values, mode);
+            let update = candidate.map_err(Refusal::from)?.into_update();
+            save_all(app, admin, vec![update], body.same_users, wait).await
+        };
+        atomically(app, admin, object(name)?, save).await?
     };
     Ok((section(app, name)?, receipt))
 }
@@ -143,7 +158,8 @@ async fn list(State(app): State<Arc<App>>, _: Admin) -> Response {
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
-    Ok(to_json(section(&app, &name)?).into_response())
+    let view = app.handle.view();
+    Ok(tagged(&view, &object(&name)?, section_in(&app, &view, &name)?))
 }
 
 async fn write(
@@ -188,9 +204,10 @@ async fn adopt(
     let local = names.iter().filter_map(|name| SectionName::parse(name)).collect();
     let updates = local_updates(&app, local).await?;
     let mut receipt = save_all(&app, admin.clone(), updates, body.same_users, &wait).await?;
-    let tightened = policies::file_values(&app);
+    let tightened = policies::file_values(&app.handle.view());
     if names.iter().any(|name| name == policies::SECTION) && !tightened.is_empty() {
-        receipt = policies::save(&app, admin, tightened, false, &wait).await?;
+        let save = |admin, view: Arc<View>| policies::save(&app, admin, policies::file_values(&view), false, &wait);
+        receipt = atomically(&app, admin, Editable::Policies, save).await?;
     }
     let sections = names.iter().map(|name| section(&app, name)).collect::<Result<_, _>>()?;
     Ok(with_receipt(SettingsList { sections, cluster_secrets: app.settings.cluster_secrets() }, &receipt))

@@ -8,7 +8,7 @@ use hyper::StatusCode;
 use serde_json::{Map, Value};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
 use symbolon_core::admin::{
-    AddUser, DeleteUser, EditUser, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
+    AddUser, DeleteUser, EditUser, Editable, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
 };
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::foreign_hash;
@@ -18,6 +18,7 @@ use symbolon_core::state::{Namespace, Permission, Profile, View};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
+use super::conditional::tagged;
 use super::names::{aliases, current_name, group_key, group_keys};
 use super::page::Page;
 use super::read_only::ReadOnly;
@@ -117,8 +118,9 @@ async fn list(State(app): State<Arc<App>>, _: Admin, page: Page) -> Response {
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
     let name = meant(&app, name);
-    let user = render(&app.handle.view(), &name).ok_or_else(|| not_found("user", &name))?;
-    Ok(to_json(user).into_response())
+    let view = app.handle.view();
+    let user = render(&view, &name).ok_or_else(|| not_found("user", &name))?;
+    Ok(tagged(&view, &Editable::User(name), user))
 }
 
 async fn add(

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{Path, RawQuery, Request};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use hyper::StatusCode;
 use serde_json::json;
-use symbolon_core::admin::{PutPlain, RemovePlain, RotateSigningKey, WithdrawSigningKey};
+use symbolon_core::admin::{Editable, PutPlain, RemovePlain, RotateSigningKey, WithdrawSigningKey};
 use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::state::{Client, KeyStage, Kind, Member, Scope, TokenKey, View};
 use symbolon_core::time::Wall;
@@ -17,6 +17,7 @@ use super::frame::{Frame, Here};
 use super::{Console, parameter};
 use crate::http::ApiError;
 use crate::http::admin::node_name::name_or_id;
+use crate::http::edit_form::{self, Basis, Edit, Snapshot};
 use crate::http::login::people::{again, render, stop};
 use crate::http::middleware::read::{self, Wait};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -48,6 +49,7 @@ struct AdvancedPage<'a> {
     scope: String,
     description: String,
     problem: String,
+    basis: Basis,
     keys: Vec<SigningKeyRow>,
     /// The time range that the chart of key lifetimes covers.
     from: Wall,
@@ -131,7 +133,8 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> AdvancedPage<'a> 
     keys.sort_by(|one, other| (&one.node, &one.until).cmp(&(&other.node, &other.until)));
     let frame = console.frame(Here::Advanced, query);
     let issuer = &view.config.issuer;
-    AdvancedPage { frame, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
+    let basis = snapshot(view, &scope).basis();
+    AdvancedPage { frame, basis, issuer, scopes, next, scope, description, problem: String::new(), keys, from, to }
 }
 
 fn render_key(view: &View, key: &TokenKey, from: Wall, now: Wall, to: Wall) -> SigningKeyRow {
@@ -189,19 +192,28 @@ impl SigningKeyRow {
     }
 }
 
+fn snapshot(view: &View, scope: &str) -> Snapshot {
+    Snapshot::about(scope).text("description", view.get::<Scope>(scope).map_or("", |known| &known.description))
+}
+
 /// Creates a scope, or edits an existing one.
 async fn define(console: Console, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let field = |name: &str| form.get(name).unwrap_or_default().trim().to_owned();
+    let scope = form.get("scope").unwrap_or_default().trim();
+    let (object, save) = (Editable::Plain(scopes()?, scope.to_owned()), |edit| save_scope(&console, edit));
+    Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, scope)), save).await)
+}
+
+async fn save_scope(console: &Console, edit: Arc<Edit>) -> Result<Response, ApiError> {
+    let field = |name: &str| edit.form.get(name).unwrap_or_default().trim().to_owned();
     let (scope, description) = (field("scope"), field("description"));
     let fields = json!({ "description": description });
     let question = PutPlain { kind: scopes()?, id: scope.clone(), fields };
-    Ok(match console.change(question, &Wait::chosen(form.get("wait"))).await {
+    Ok(match console.save(&edit, question).await {
         Ok((_, receipt)) => console.done(PAGE, "saved", &receipt),
         Err(error) => {
-            let view = console.view();
-            again(&AdvancedPage { scope, description, problem: error.message, ..page(&console, &view, "") })
-                .into_response()
+            let (problem, basis) = (error.message, edit.basis.clone());
+            again(&AdvancedPage { scope, description, problem, basis, ..page(console, &edit.view, "") })
         }
     })
 }

@@ -6,6 +6,7 @@ use symbolon_core::state::OwnClaims;
 
 use crate::config::claim;
 use crate::http::ApiError;
+use crate::http::edit_form::{Basis, Edit, Snapshot};
 use crate::http::middleware::read::FormFields;
 
 /// The claims on a page, and the fields for a new one.
@@ -25,31 +26,48 @@ pub(super) struct ClaimRow {
     /// The group from which the person inherits the claim. The claim is edited on that group's page.
     pub(super) group: Option<String>,
     pub(super) problem: String,
+    pub(super) basis: Basis,
 }
 
 impl ClaimList {
     pub(super) fn of<'a>(all: impl Iterator<Item = OwnClaims<'a>>) -> ClaimList {
         let lines = all.flat_map(|own| {
-            own.values.keys().map(move |name| ClaimRow {
-                name: name.clone(),
-                value: claim::typed(&own.told(name).unwrap_or_default()),
-                group: own.group.map(str::to_owned),
-                problem: String::new(),
+            own.values.keys().map(move |name| {
+                let value = claim::typed(&own.told(name).unwrap_or_default());
+                let (basis, group) = (snapshot(name, &value).basis(), own.group.map(str::to_owned));
+                ClaimRow { name: name.clone(), value, group, problem: String::new(), basis }
             })
         });
         ClaimList { lines: lines.collect(), new: ClaimRow::default() }
     }
 
+    /// The stored value of the claim that this form changes.
+    pub(super) fn snapshot(&self, form: &FormFields) -> Snapshot {
+        let (name, _) = typed(form);
+        let own = self.lines.iter().find(|line| line.name == name && line.group.is_none());
+        snapshot(name, own.map_or("", |line| &line.value))
+    }
+
     /// The list after a refused change: the input is kept, with the error beside it.
-    pub(super) fn refused(mut self, form: &FormFields, error: &ApiError) -> ClaimList {
+    pub(super) fn refused(mut self, edit: &Edit, error: &ApiError) -> ClaimList {
         let message = error.message.split_once(": ").filter(|(field, _)| field.starts_with("claim"));
         let problem = message.map_or(&*error.message, |(_, problem)| problem).to_owned();
-        let (name, value) = typed(form);
+        let (name, value) = typed(&edit.form);
         let own = self.lines.iter_mut().find(|line| line.name == name && line.group.is_none());
         let line = own.unwrap_or(&mut self.new);
-        *line = ClaimRow { name: name.to_owned(), value: value.to_owned(), group: None, problem };
+        *line = ClaimRow {
+            name: name.to_owned(),
+            value: value.to_owned(),
+            group: None,
+            problem,
+            basis: edit.basis.clone(),
+        };
         self
     }
+}
+
+fn snapshot(name: &str, value: &str) -> Snapshot {
+    Snapshot::about(name).text("value", value)
 }
 
 fn typed(form: &FormFields) -> (&str, &str) {

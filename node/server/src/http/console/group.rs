@@ -1,10 +1,12 @@
 //! One group: what it is for, who is in it, and who joins or leaves.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
-use symbolon_core::admin::{DeleteGroup, EditGroup, SetMembership};
+use symbolon_core::admin::{DeleteGroup, EditGroup, Editable, SetMembership};
 use symbolon_core::state::{Group, OwnClaims, View};
 
 use super::apps::{NamedApp, OfGroup};
@@ -14,6 +16,7 @@ use super::people::{UserMatch, called, in_address, meant, page_of, question_of};
 use super::question::QuestionPage;
 use super::{Console, parameter};
 use crate::http::ApiError;
+use crate::http::edit_form::{self, Basis, Edit, Snapshot};
 use crate::http::login::people::{again, go, render};
 use crate::http::middleware::read::{self, Named, Wait};
 use crate::http::middleware::routing::{Routes, get};
@@ -39,6 +42,7 @@ struct GroupPage<'a> {
     /// The address of this page.
     base: String,
     description: &'a str,
+    basis: Basis,
     is_protected: bool,
     /// Whether the group's members administer the cluster.
     is_of_administrators: bool,
@@ -97,21 +101,20 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
     let has_more = people.len() > PAGE;
     people.truncate(PAGE);
     let next = people.last().filter(|_| has_more).map(|last| format!("{base}?after={}", in_address(last)));
-    let own =
-        group.claims.as_ref().map(|values| OwnClaims { group: None, values, types: group.claim_types.as_ref() });
     Ok(GroupPage {
         frame,
         name: view.group_name(name),
         key: name,
         base,
         description: group.description.as_deref().unwrap_or_default(),
+        basis: snapshot(group).basis(),
         is_protected: group.protected == Some(true),
         is_of_administrators: name == view.admin_group(),
         people: people.into_iter().map(|login_name| GroupMemberRow::of(view, login_name)).collect(),
         is_first: after.is_empty(),
         next,
         apps: OfGroup::find(view, &console.app.text, name),
-        claims: ClaimList::of(own.into_iter()),
+        claims: claims_of(group),
         typed: "",
         problem: String::new(),
         offered: Vec::new(),
@@ -119,36 +122,54 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, query: &str) -> Re
     })
 }
 
-async fn describe(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
-    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    if console.view().get::<Group>(&name).is_none() {
-        return Err(no_group(&name));
-    }
-    let question = EditGroup { name: name.clone(), fields: json!({ "description": form.get("description") }) };
-    match console.change(question, &Wait::chosen(form.get("wait"))).await {
-        Ok((_, receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),
+fn snapshot(group: &Group) -> Snapshot {
+    Snapshot::default().text("description", group.description.as_deref().unwrap_or_default())
+}
+
+fn claims_of(group: &Group) -> ClaimList {
+    ClaimList::of(group.claims.iter().map(|values| OwnClaims {
+        group: None,
+        values,
+        types: group.claim_types.as_ref(),
+    }))
+}
+
+async fn describe(console: Console, Named(name): Named, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let (object, save) = (Editable::Group(name.clone()), |edit| save_description(&console, &name, edit));
+    Ok(edit_form::submit(&console.app, &form, object, |view| view.get(&name).map(snapshot), save).await)
+}
+
+async fn save_description(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+    edit.view.get::<Group>(name).ok_or_else(|| no_group(name))?;
+    let description = edit.form.get("description");
+    let question = EditGroup { name: name.to_owned(), fields: json!({ "description": description }) };
+    match console.save(&edit, question).await {
+        Ok((_, receipt)) => Ok(console.done(&page_of_group(name), "saved", &receipt)),
         Err(error) => {
-            let (view, description) = (console.view(), form.get("description").unwrap_or_default());
-            let page = page(&console, &view, &name, "")?;
-            Ok(again(&GroupPage { description, wrong_description: error.message, ..page }))
+            let (description, basis) = (description.unwrap_or_default(), edit.basis.clone());
+            let page = page(console, &edit.view, name, "")?;
+            Ok(again(&GroupPage { description, basis, wrong_description: error.message, ..page }))
         }
     }
 }
 
 /// Changes one claim that all members of the group have.
-async fn change_claim(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
-    let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
+async fn change_claim(console: Console, Named(name): Named, request: Request) -> Result<Response, ApiError> {
+    let form = read::form(request.into_body()).await?;
+    let snapshot = |view: &View| Some(claims_of(view.get(&name)?).snapshot(&form));
+    let save = |edit| save_claim(&console, &name, edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::Group(name.clone()), snapshot, save).await)
+}
+
+async fn save_claim(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
     // `EditGroup` would create the group if it did not exist.
-    if console.view().get::<Group>(&name).is_none() {
-        return Err(no_group(&name));
-    }
-    let question = EditGroup { name: name.clone(), fields: claims::change(&form) };
-    match console.change(question, &Wait::default()).await {
-        Ok((_, receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),
+    edit.view.get::<Group>(name).ok_or_else(|| no_group(name))?;
+    match console.save(&edit, EditGroup { name: name.to_owned(), fields: claims::change(&edit.form) }).await {
+        Ok((_, receipt)) => Ok(console.done(&page_of_group(name), "saved", &receipt)),
         Err(error) => {
-            let view = console.view();
-            let page = page(&console, &view, &name, "")?;
-            Ok(again(&GroupPage { claims: page.claims.refused(&form, &error), ..page }))
+            let page = page(console, &edit.view, name, "")?;
+            Ok(again(&GroupPage { claims: page.claims.refused(&edit, &error), ..page }))
         }
     }
 }

@@ -1,10 +1,12 @@
 //! The list of groups, with the number of members of each.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
-use symbolon_core::admin::EditGroup;
+use symbolon_core::admin::{EditGroup, Editable};
 use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Group, View};
 
@@ -12,8 +14,9 @@ use super::frame::{Frame, Here};
 use super::line::url_safe;
 use super::{Console, parameter};
 use crate::http::ApiError;
+use crate::http::edit_form::{self, Edit};
 use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{self, Wait};
+use crate::http::middleware::read::{self};
 use crate::http::middleware::routing::{Routes, get};
 
 /// Groups on one page.
@@ -73,20 +76,26 @@ fn page<'a>(console: &Console, view: &'a View, query: &str) -> GroupsPage<'a> {
 
 async fn create(console: Console, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
+    let object = Editable::Group(form.get("name").unwrap_or_default().to_owned());
+    Ok(edit_form::submit(&console.app, &form, object, |_| None, |edit| save_new(&console, edit)).await)
+}
+
+async fn save_new(console: &Console, edit: Arc<Edit>) -> Response {
+    let form = &edit.form;
     let (name, description) = (form.get("name").unwrap_or_default(), form.get("description").unwrap_or_default());
     let fields = json!({ "description": Some(description).filter(|text| !text.is_empty()) });
     // `EditGroup` would edit an existing group of this name.
-    let is_there = console.view().get::<Group>(name).is_some();
+    let is_there = edit.view.get::<Group>(name).is_some();
     let made = match is_there {
         true => Err(Refusal::Exists { what: "group", name: name.to_owned() }.into()),
-        false => console.change(EditGroup { name: name.to_owned(), fields }, &Wait::chosen(form.get("wait"))).await,
+        false => console.save(&edit, EditGroup { name: name.to_owned(), fields }).await,
     };
-    Ok(match made {
+    match made {
         Ok((_, receipt)) => console.done(&format!("/ui/groups/{}", url_safe(name)), "saved", &receipt),
         Err(error) => {
             let view = console.view();
-            let page = GroupsPage { name, description, problem: error.message, ..page(&console, &view, "") };
+            let page = GroupsPage { name, description, problem: error.message, ..page(console, &view, "") };
             again(&page).into_response()
         }
-    })
+    }
 }

@@ -49,6 +49,7 @@ pub(super) use self::people::Searches;
 pub(super) use self::zone::browser_zone;
 use super::App;
 use super::admin::{self, Admin};
+use super::edit_form::Edit;
 use super::pages::Pages;
 use crate::http::login::people::{go, not_now, sign_in_for, stop};
 use crate::http::login::session::{SameOrigin, open};
@@ -204,10 +205,23 @@ impl Console {
         T: Send + 'static,
     {
         let changed = admin::change(&self.app, Admin::of(&self.session), question, &wait.or_a_moment()).await;
-        changed.map_err(|mut error| {
-            error.message = self.app.text.say(&error.message).into_owned();
-            error
-        })
+        changed.map_err(|error| self.translated(error))
+    }
+
+    /// Like [`Console::change`], for a change that is derived from an edit's view.
+    async fn save<Q, T>(&self, edit: &Edit, question: Q) -> Result<(T, Receipt), super::ApiError>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+        T: Send + 'static,
+    {
+        let (admin, wait) = (Admin::of(&self.session), Wait::chosen(edit.form.get("wait")).or_a_moment());
+        let change = |precondition| admin::change(&self.app, admin.provided(precondition), question, &wait);
+        edit.commit(change).await.map_err(|error| self.translated(error))
+    }
+
+    fn translated(&self, mut error: super::ApiError) -> super::ApiError {
+        error.message = self.app.text.say(&error.message).into_owned();
+        error
     }
 
     /// Revokes an app's access to a user's account.

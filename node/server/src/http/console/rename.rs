@@ -1,18 +1,21 @@
 //! The pages that rename a user or a group.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use symbolon_core::admin::{RenameGroup, RenameUser};
+use symbolon_core::admin::{Editable, RenameGroup, RenameUser};
 use symbolon_core::ask::Refusal;
-use symbolon_core::state::{Group, Namespace};
+use symbolon_core::state::{Group, Namespace, View};
 
 use super::Console;
 use super::frame::{Frame, Here};
 use super::people::{in_address, page_of};
 use crate::http::ApiError;
+use crate::http::edit_form::{self, Basis, Edit, Snapshot};
 use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::read::{self, Named};
 use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
@@ -32,6 +35,7 @@ struct RenamePage<'a> {
     base: String,
     back: String,
     typed: String,
+    basis: Basis,
     problem: String,
 }
 
@@ -41,6 +45,10 @@ fn home(namespace: Namespace, key: &str) -> String {
         Namespace::Users => page_of(key),
         Namespace::Groups => format!("/ui/groups/{}", in_address(key)),
     }
+}
+
+fn snapshot(view: &View, namespace: Namespace, key: &str) -> Snapshot {
+    Snapshot::default().text("name", view.current_name(namespace, key))
 }
 
 fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {
@@ -55,7 +63,8 @@ fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<Ren
     let (frame, current) = (console.frame(here, ""), view.current_name(namespace, key).to_owned());
     let back = frame.at(&home(namespace, key));
     let base = back.trim_end_matches('/').to_owned();
-    Ok(RenamePage { frame, key, typed: current.clone(), current, base, back, problem: String::new() })
+    let basis = snapshot(&view, namespace, key).basis();
+    Ok(RenamePage { frame, key, basis, typed: current.clone(), current, base, back, problem: String::new() })
 }
 
 async fn ask_for_user(console: Console, Named(key): Named) -> Result<Response, Response> {
@@ -76,18 +85,27 @@ async fn rename_group(console: Console, Named(key): Named, request: Request) -> 
 
 async fn rename(console: &Console, namespace: Namespace, key: &str, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let typed = form.get("name").unwrap_or_default().trim().to_owned();
-    let (owner, name, wait) = (key.to_owned(), typed.clone(), Wait::chosen(form.get("wait")));
+    let object = match namespace {
+        Namespace::Users => Editable::User(key.to_owned()),
+        Namespace::Groups => Editable::Group(key.to_owned()),
+    };
+    let save = |edit| save(console, namespace, key, edit);
+    Ok(edit_form::submit(&console.app, &form, object, |view| Some(snapshot(view, namespace, key)), save).await)
+}
+
+async fn save(console: &Console, namespace: Namespace, key: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+    let typed = edit.form.get("name").unwrap_or_default().trim().to_owned();
+    let (owner, name) = (key.to_owned(), typed.clone());
     let renamed = match namespace {
-        Namespace::Users => console.change(RenameUser { user: owner, name }, &wait).await,
-        Namespace::Groups => console.change(RenameGroup { group: owner, name }, &wait).await,
+        Namespace::Users => console.save(&edit, RenameUser { user: owner, name }).await,
+        Namespace::Groups => console.save(&edit, RenameGroup { group: owner, name }).await,
     };
     match renamed {
         Ok(((), receipt)) => Ok(console.done(&home(namespace, key), "saved", &receipt)),
         Err(error) => {
             let without_field = ["name: ", "nodes: "].iter().find_map(|field| error.message.strip_prefix(field));
             let problem = without_field.unwrap_or(&error.message).to_owned();
-            Ok(again(&RenamePage { typed, problem, ..page(console, namespace, key)? }))
+            Ok(again(&RenamePage { typed, problem, basis: edit.basis.clone(), ..page(console, namespace, key)? }))
         }
     }
 }

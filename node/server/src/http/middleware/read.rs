@@ -90,7 +90,7 @@ pub(in crate::http) fn is_type(headers: &HeaderMap, wanted: &str) -> bool {
 }
 
 /// The fields of a form on one of our pages. Their values are wiped when dropped.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::http) struct FormFields(Vec<(String, Zeroizing<String>)>);
 
 /// The form of a page. It may hold the whole request of an app, encoded twice.
@@ -129,6 +129,12 @@ impl FormFields {
     pub(in crate::http) fn parse(form: &[u8]) -> Result<FormFields, ApiError> {
         let damaged = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
         serde_urlencoded::from_bytes(form).map(FormFields).map_err(damaged)
+    }
+
+    /// Replaces all values under one name.
+    pub(in crate::http) fn set(&mut self, name: &str, values: impl IntoIterator<Item: Into<String>>) {
+        self.0.retain(|(of, _)| of != name);
+        self.0.extend(values.into_iter().map(|value| (name.to_owned(), Zeroizing::new(value.into()))));
     }
 
     /// All values under one name, such as those of checkboxes.

@@ -1,12 +1,13 @@
 //! Who may use an app: everybody, some groups or nobody, with a second factor or without; and who is kept out of it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Value, json};
-use symbolon_core::admin::{EditClient, SetDenial};
+use symbolon_core::admin::{EditClient, Editable, SetDenial};
 use symbolon_core::ask::{Actor, Receipt};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::{Client, DenialReason, Group, View};
@@ -23,6 +24,7 @@ use crate::http::admin::rule_of;
 use crate::http::console::line::url_safe;
 use crate::http::console::parameter;
 use crate::http::console::people::{UserMatch, meant};
+use crate::http::edit_form::{self, Basis, Edit, FieldKind, Shown, Snapshot};
 use crate::http::login::people::{again, go, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
 use crate::http::middleware::routing::{Routes, get, post};
@@ -51,6 +53,7 @@ struct AccessPage<'a> {
     segment: &'a str,
     name: &'a str,
     said: AccessSummary,
+    basis: Basis,
     /// Whether the reader may use the app.
     reader: Result<(), DenialReason>,
     /// The groups that grant a role in the app but have no access to it, and the groups that have access.
@@ -135,15 +138,18 @@ impl AccessSummary {
         AccessSummary { who, groups, needs_second_factor, unknown: rule.undefined_groups, each_of, admitted, current }
     }
 
-    /// Reads the rule from the form. Entering groups where there were none restricts the app to them, even if
-    /// "everybody" or "nobody" is still selected.
+    /// Groups have their original names here, so that a rename is not mistaken for an edit.
+    fn snapshot(&self) -> Snapshot {
+        let audience = Snapshot::default().text("who", self.who).field("groups", FieldKind::Lines, &self.groups);
+        audience.checkbox("second_factor", self.needs_second_factor)
+    }
+
+    /// Reads the rule from the form.
     fn typed(form: &FormFields, before: &AccessSummary) -> AccessSummary {
         let groups = form.get("groups").unwrap_or_default().to_owned();
-        let names_first = !names(&groups).is_empty() && before.who != "groups";
-        let chosen = ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first);
         let needs_second_factor = form.get("second_factor").is_some();
         AccessSummary {
-            who: chosen.unwrap_or("groups"),
+            who: chosen(form, before.who == "groups"),
             groups,
             needs_second_factor,
             unknown: Vec::new(),
@@ -243,6 +249,7 @@ fn page<'a>(
         segment,
         name: &client.name,
         said: AccessSummary::of(view, id),
+        basis: AccessSummary::of(view, id).snapshot().basis(),
         reader: view.may_use(&console.session.user, id),
         closed_roles: closed_roles(view, id, client),
         offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| view.group_name(name)).collect(),
@@ -253,37 +260,65 @@ fn page<'a>(
 }
 
 async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
-    let form = read::form(request.into_body()).await?;
-    let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
-    let said = AccessSummary::typed(&form, &AccessSummary::of(&view, &id));
-    let (segment, text) = (segment(&id), &console.app.text.app_access);
-    let page = |problems| AccessPage { problems, ..page(&console, &view, (&id, client), &segment, "") };
+    let mut form = read::form(request.into_body()).await?;
+    let edits_groups = Shown::of(&form)?.is_some_and(|shown| normalize(&mut form, &shown, &console.view()));
+    // An edit of the groups must not enable an app that has been disabled since the page was loaded.
+    let snapshot =
+        |view: &View| Some(AccessSummary::of(view, &id).snapshot().confirming(edits_groups.then_some("who")));
+    let save = |edit| save_rule(&console, &id, edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
+}
+
+/// Rewrites the form in the terms of [`AccessSummary::snapshot`]. Returns whether the user edited the groups.
+fn normalize(form: &mut FormFields, shown: &Shown, view: &View) -> bool {
+    let who = chosen(form, shown.had("who", &["groups"]));
+    let typed = names(form.get("groups").filter(|_| who == "groups").unwrap_or_default());
+    let keys: Vec<String> = typed.into_iter().map(|group| view.group_key(group).to_owned()).collect();
+    form.set("who", [who]);
+    form.set("groups", [keys.join("\n")]);
+    who == "groups" && !shown.had("groups", &keys)
+}
+
+/// Who may use the app. Entering groups where there were none restricts it to them, even if "everybody" or "nobody"
+/// is still selected.
+fn chosen(form: &FormFields, had_groups: bool) -> &'static str {
+    let names_first = !had_groups && !names(form.get("groups").unwrap_or_default()).is_empty();
+    ["all", "nobody"].into_iter().find(|who| form.get("who") == Some(who) && !names_first).unwrap_or("groups")
+}
+
+async fn save_rule(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+    let (view, form) = (&*edit.view, &edit.form);
+    let Some(client) = view.get::<Client>(id) else { return none(console) };
+    let said = AccessSummary::typed(form, &AccessSummary::of(view, id));
+    let (segment, text) = (segment(id), &console.app.text.app_access);
+    let page = |problems| AccessPage {
+        problems,
+        basis: edit.basis.clone(),
+        ..page(console, view, (id, client), &segment, "")
+    };
     if said.who == "groups" && said.names().is_empty() {
         let problems = Problems::one("groups", text.no_groups());
-        return Ok(again(&AccessPage { said, ..page(problems) }));
+        return again(&AccessPage { said, ..page(problems) });
     }
-    let wait = Wait::chosen(form.get("wait"));
-    Ok(match set_rule(&console, &view, (&id, client), &said.rule(), wait).await {
+    match set_rule(console, &edit, (id, client), &said.rule()).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}/access"), "saved", &receipt),
         Err(error) => {
             let problems = Problems::of_error(&error.message, &FIELDS);
             again(&AccessPage { said, ..page(problems) })
         }
-    })
+    }
 }
 
 /// Sets the access rule of an app and of its additional clients, so that none of them bypasses the rule.
 async fn set_rule(
     console: &Console,
-    view: &View,
+    edit: &Edit,
     (id, client): (&str, &Client),
     rule: &Value,
-    wait: Wait,
 ) -> Result<Receipt, ApiError> {
     let mut last = Receipt::default();
-    for id in further(view, id, client).into_iter().chain([id.to_owned()]) {
-        (_, last) = console.change(EditClient { id, profile: rule.clone() }, &wait).await?;
+    for id in further(&edit.view, id, client).into_iter().chain([id.to_owned()]) {
+        (_, last) = console.save(edit, EditClient { id, profile: rule.clone() }).await?;
     }
     Ok(last)
 }
@@ -297,19 +332,24 @@ async fn show_app(console: Console, Named(id): Named) -> Response {
 /// kept.
 async fn set_use(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
-    let (segment, former) = (segment(&id), former_groups(&view, &id));
+    let save = |edit| save_use(&console, &id, edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), |_| None, save).await)
+}
+
+async fn save_use(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+    let (view, form) = (&*edit.view, &edit.form);
+    let Some(client) = view.get::<Client>(id) else { return none(console) };
+    let (segment, former) = (segment(id), former_groups(view, id));
     let (groups, done) = match form.get("for") {
         Some("all") => (Value::Null, "in-use"),
         Some("former") if !former.is_empty() => (json!(former), "in-use"),
         Some("nobody") => (json!([]), "out-of-use"),
-        _ => return Ok(go(&console.app.site().at(&format!("/ui/apps/{segment}/access")))),
+        _ => return go(&console.app.site().at(&format!("/ui/apps/{segment}/access"))),
     };
-    Ok(match set_rule(&console, &view, (&id, client), &json!({ "for": groups }), Wait::default()).await {
+    match set_rule(console, &edit, (id, client), &json!({ "for": groups })).await {
         Ok(receipt) => console.done(&format!("/ui/apps/{segment}"), done, &receipt),
-        Err(error) => one::refused(&console, &view, (&id, client), &segment, &error.message),
-    })
+        Err(error) => one::refused(console, view, (id, client), &segment, &error.message),
+    }
 }
 
 async fn deny(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {

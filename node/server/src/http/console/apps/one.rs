@@ -1,6 +1,7 @@
 //! The page of one app: its details, and the form that edits them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
@@ -8,7 +9,7 @@ use axum::body::Bytes;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
-use symbolon_core::admin::EditClient;
+use symbolon_core::admin::{EditClient, Editable};
 use symbolon_core::state::{AppProtocol, Client, Scope, View};
 
 use super::new::Problems;
@@ -20,8 +21,9 @@ use super::{AppIcon, AppKind, Console, Frame, Here, access, proof};
 use crate::http::ApiError;
 use crate::http::account::shown_day;
 use crate::http::console::parameter;
+use crate::http::edit_form::{self, Basis, Edit, FieldKind, Snapshot};
 use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{self, FormFields, Named, Wait};
+use crate::http::middleware::read::{self, FormFields, Named};
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::app_logos;
 use crate::i18n::Words;
@@ -63,6 +65,7 @@ struct AppPage<'a> {
     issuer: String,
     default_minutes: String,
     said: AppForm,
+    basis: Basis,
     /// The fields of an app that does not use OAuth 2.0 or OpenID Connect.
     protocol_form: Option<ProtocolForm>,
     /// A short description of who may use the app.
@@ -160,7 +163,7 @@ impl AppForm {
             redirect_uris: text("redirect_uris"),
             post_logout_redirect_uris: text("post_logout_redirect_uris"),
             backchannel_logout_uri: text("backchannel_logout_uri"),
-            ttl: text("ttl").replace(',', "."),
+            ttl: text("ttl"),
             scopes: unlisted.chain(form.all("scope").map(str::to_owned)).collect(),
             // Browsers omit an unchecked box, so a hidden field shows that the form had it.
             access_token_claims: match form.get("has_access_token_claims") {
@@ -174,7 +177,7 @@ impl AppForm {
         }
     }
 
-    /// The profile fields that differ from `before`. Concurrent edits of other fields are thus preserved.
+    /// The profile fields that differ from `before`.
     fn changes(&self, before: &AppForm) -> Result<Value, NoNumber> {
         let lines = |text: &str| json!(text.split_whitespace().collect::<Vec<_>>());
         let mut changed = Map::new();
@@ -266,6 +269,7 @@ fn page<'a>(
         access: access.in_words(&console.app.text),
         scopes: scopes(view, &said),
         said,
+        basis: snapshot(console, view, client).basis(),
         protocol_form: (client.protocol() != AppProtocol::OpenId)
             .then(|| ProtocolForm::for_edit(&console.app.text, client)),
         problems: Problems::default(),
@@ -299,47 +303,75 @@ fn scopes(view: &View, said: &AppForm) -> Vec<ShownScope> {
     all.into_iter().map(|(name, means)| ShownScope { is_allowed: said.scopes.contains(&name), name, means }).collect()
 }
 
-async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
-    let (form, file) = read::upload(request).await?;
-    let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
+fn snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
     if client.protocol() != AppProtocol::OpenId {
-        return Ok(edit_protocol_fields(&console, &view, (&id, client), &form, file.as_ref()).await);
+        return ProtocolForm::for_edit(&console.app.text, client).snapshot().text("name", &client.name);
     }
-    let said = AppForm::typed(&form, client);
+    let stored = AppForm::of(client);
+    let allowed = scopes(view, &stored).into_iter().filter(|scope| scope.is_allowed).map(|scope| scope.name);
+    let uris = ["redirect_uris", "post_logout_redirect_uris", "backchannel_logout_uri"];
+    Snapshot::default()
+        .text("name", &stored.name)
+        .field("redirect_uris", FieldKind::Lines, &stored.redirect_uris)
+        .field("post_logout_redirect_uris", FieldKind::Lines, &stored.post_logout_redirect_uris)
+        .text("backchannel_logout_uri", &stored.backchannel_logout_uri)
+        .text("ttl", &stored.ttl)
+        .field("scope", FieldKind::Choices, &Vec::from_iter(allowed).join("\n"))
+        .checkbox("access_token_claims", stored.access_token_claims)
+        .checkbox("current_names", stored.current_names)
+        .omitting(uris.into_iter().filter(|_| !client.grants.contains("authorization_code")))
+}
+
+async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
+    let (mut form, file) = read::upload(request).await?;
+    form.set("ttl", form.get("ttl").map(|minutes| minutes.replace(',', ".")));
+    for name in ["redirect_uris", "post_logout_redirect_uris"] {
+        form.set(name, form.get(name).map(|uris| Vec::from_iter(uris.split_whitespace()).join("\n")));
+    }
+    let snapshot = |view: &View| Some(snapshot(&console, view, view.get(&id)?));
+    let save = |edit| save(&console, &id, file.as_ref(), edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
+}
+
+async fn save(console: &Console, id: &str, file: Option<&Bytes>, edit: Arc<Edit>) -> Response {
+    let (view, form) = (&*edit.view, &edit.form);
+    let Some(client) = view.get::<Client>(id) else { return none(console) };
+    if client.protocol() != AppProtocol::OpenId {
+        return edit_protocol_fields(console, &edit, (id, client), file).await;
+    }
+    let said = AppForm::typed(form, client);
     let changed = match said.changes(&AppForm::of(client)) {
         Ok(profile) => {
-            let question = EditClient { id: id.clone(), profile };
-            console.change(question, &Wait::chosen(form.get("wait"))).await.map_err(|error| error.message)
+            let question = EditClient { id: id.to_owned(), profile };
+            console.save(&edit, question).await.map_err(|error| error.message)
         }
         Err(NoNumber) => Err(format!("access_token_ttl_s: {}", console.app.text.one_app.wrong_minutes().plain())),
     };
-    Ok(match changed {
-        Ok((_, receipt)) => console.done(&format!("/ui/apps/{}", segment(&id)), "saved", &receipt),
+    match changed {
+        Ok((_, receipt)) => console.done(&format!("/ui/apps/{}", segment(id)), "saved", &receipt),
         Err(message) => {
-            let segment = segment(&id);
-            let page = page(&console, &view, (&id, client), &segment, "");
-            let (scopes, problems) = (scopes(&view, &said), Problems::of_error(&message, &FIELDS));
-            again(&AppPage { said, scopes, problems, ..page })
+            let segment = segment(id);
+            let page = page(console, view, (id, client), &segment, "");
+            let (scopes, problems) = (scopes(view, &said), Problems::of_error(&message, &FIELDS));
+            again(&AppPage { said, scopes, problems, basis: edit.basis.clone(), ..page })
         }
-    })
+    }
 }
 
 /// Saves the form of a forward auth, LDAP, SAML or MCP app.
 async fn edit_protocol_fields(
     console: &Console,
-    view: &View,
+    edit: &Edit,
     (id, client): (&str, &Client),
-    form: &FormFields,
     file: Option<&Bytes>,
 ) -> Response {
     let (mut fields, segment) = (ProtocolForm::for_edit(&console.app.text, client), segment(id));
-    let name = form.get("name").unwrap_or_default().trim().to_owned();
-    let problems = match fields.submit(form, file) {
+    let name = edit.form.get("name").unwrap_or_default().trim().to_owned();
+    let problems = match fields.submit(&edit.form, file) {
         Ok(mut profile) => {
             profile.extend((name != client.name).then(|| ("client_name".to_owned(), json!(name))));
             let question = EditClient { id: id.to_owned(), profile: profile.into() };
-            match console.change(question, &Wait::chosen(form.get("wait"))).await {
+            match console.save(edit, question).await {
                 Ok((_, receipt)) => return console.done(&format!("/ui/apps/{segment}"), "saved", &receipt),
                 Err(error) => fields.problems(&error.message),
             }
@@ -347,5 +379,6 @@ async fn edit_protocol_fields(
         Err(problems) => problems.translated(&console.app.text),
     };
     let said = AppForm { name, ..AppForm::of(client) };
-    again(&AppPage { said, protocol_form: Some(fields), problems, ..page(console, view, (id, client), &segment, "") })
+    let page = page(console, &edit.view, (id, client), &segment, "");
+    again(&AppPage { said, protocol_form: Some(fields), problems, basis: edit.basis.clone(), ..page })
 }

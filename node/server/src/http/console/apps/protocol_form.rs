@@ -9,14 +9,13 @@ use symbolon_core::state::{AppProtocol, Client, schema_of};
 use super::access::names;
 use super::new::Problems;
 use crate::config::decode_text;
+use crate::http::edit_form::{EMPTY_LIST, FieldKind, Snapshot};
 use crate::http::middleware::read::FormFields;
 use crate::i18n::{Texts, Words};
 use crate::recipes::protocols::{self, METADATA_FIELD};
 
 /// The fields that select a protocol, or that the core keeps in step with another field.
 const HIDDEN: [&str; 3] = ["protect", "ldap", "saml_acs_indexes"];
-/// The text of a list that is set but empty. A blank field means that the list is not set.
-const EMPTY_LIST: &str = "[]";
 
 /// The kind of control that edits a profile field.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -119,6 +118,18 @@ impl ProtocolForm {
             problem = imported.err().map(|message| Problems::one(METADATA_FIELD, message)).or(problem);
         }
         problem.map_or(Ok(changed), Err)
+    }
+
+    pub(super) fn snapshot(&self) -> Snapshot {
+        self.inputs.iter().fold(Snapshot::default(), |all, input| {
+            let kind = match input.control {
+                Control::Lines => FieldKind::Lines,
+                Control::Checkbox => FieldKind::Checkbox,
+                Control::Text if input.name == "scope" => FieldKind::Words,
+                Control::Text | Control::Number | Control::Json => FieldKind::Text,
+            };
+            all.field(input.name, kind, &input.value)
+        })
     }
 
     /// The names of the fields, except for the metadata.

@@ -1,11 +1,13 @@
 //! Shows from the audit trail whether a sign-in at an app worked, and if not, why. One button grants the app the
 //! permission that it lacked.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Value, json};
-use symbolon_core::admin::EditClient;
+use symbolon_core::admin::{EditClient, Editable};
 use symbolon_core::ask::Question;
 use symbolon_core::oauth::{Authorize, AuthorizeDevice, CheckLogoutRedirect, IssueToken, PushRequest};
 use symbolon_core::state::{AppProtocol, Client};
@@ -22,8 +24,9 @@ use crate::http::admin::trails::{self, TrailRequest};
 use crate::http::console::line::{Refusal, barred_in_words};
 use crate::http::console::parameter;
 use crate::http::console::people::why;
+use crate::http::edit_form::{self, Edit};
 use crate::http::login::people::{go, render};
-use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::middleware::read::{self, Named};
 use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::Words;
 
@@ -188,9 +191,14 @@ fn moment(line: &Value) -> Wall {
 /// Fixes the cause of an app's last failed sign-in: adds a redirect URI, or allows requests without PKCE.
 async fn mend(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
-    let segment = segment(&id);
+    let save = |edit| save_fix(&console, &id, edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), |_| None, save).await)
+}
+
+async fn save_fix(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+    let (view, form) = (&*edit.view, &edit.form);
+    let Some(client) = view.get::<Client>(id) else { return none(console) };
+    let segment = segment(id);
     let page = format!("/ui/apps/{segment}/trial");
     let with = |known: &[String], address: &str| {
         json!(known.iter().map(String::as_str).filter(|known| *known != address).chain([address]).collect::<Vec<_>>())
@@ -201,10 +209,10 @@ async fn mend(console: Console, Named(id): Named, request: Request) -> Result<Re
             json!({ "post_logout_redirect_uris": with(&client.post_logout_redirect_uris, address) })
         }
         (None, None, Some("pkce")) => json!({ "pkce_optional": true }),
-        (None, None, _) => return Ok(go(&console.app.site().at(&page))),
+        (None, None, _) => return go(&console.app.site().at(&page)),
     };
-    Ok(match console.change(EditClient { id: id.clone(), profile }, &Wait::default()).await {
+    match console.save(&edit, EditClient { id: id.to_owned(), profile }).await {
         Ok((_, receipt)) => console.done(&page, "allowed", &receipt),
-        Err(error) => one::refused(&console, &view, (&id, client), &segment, &error.message),
-    })
+        Err(error) => one::refused(console, view, (id, client), &segment, &error.message),
+    }
 }

@@ -1,18 +1,21 @@
 //! The page that edits a person's profile. Renaming has its own page.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
-use symbolon_core::admin::EditUser;
+use symbolon_core::admin::{EditUser, Editable};
 use symbolon_core::state::{Profile, View};
 
 use super::super::frame::{Frame, Here};
 use super::super::{Console, parameter};
 use super::{FormProblem, TYPED, below, called, fresh_with, nobody, page_of};
 use crate::http::ApiError;
+use crate::http::edit_form::{self, Basis, Edit, PREFILLED, Snapshot};
 use crate::http::login::people::{MAX_BYTES, again, render};
-use crate::http::middleware::read::{self, FormFields, Named, Wait};
+use crate::http::middleware::read::{self, FormFields, Named};
 
 /// The text fields of the form, by their names in the profile.
 const FIELDS: [&str; 6] = ["name", "given_name", "family_name", "email", "phone_number", "locale"];
@@ -24,6 +27,7 @@ struct EditPage<'a> {
     name: &'a str,
     page: String,
     typed: PersonForm,
+    basis: Basis,
     /// Whether the form holds unsaved input from before the administrator signed in again.
     is_unsaved: bool,
     problem: FormProblem,
@@ -52,7 +56,14 @@ impl PersonForm {
     fn read(form: &FormFields) -> PersonForm {
         let texts = FIELDS.map(|field| form.get(field).unwrap_or_default().trim().to_owned());
         let verified = form.get("email_verified");
-        PersonForm { texts, is_confirmed: verified.is_some(), is_prefilled: verified == Some("prefilled") }
+        PersonForm { texts, is_confirmed: verified.is_some(), is_prefilled: verified == Some(PREFILLED) }
+    }
+
+    /// The snapshot of these stored values. Checking the box in `sent` verifies only the address that it shows.
+    fn snapshot(&self, sent: &FormFields) -> Snapshot {
+        let verifies = sent.get("email_verified").is_some_and(|value| value != PREFILLED);
+        let texts = FIELDS.iter().fold(Snapshot::default(), |all, name| all.text(name, self.get(name)));
+        texts.checkbox("email_verified", self.is_confirmed).confirming(verifies.then_some("email"))
     }
 
     fn get(&self, field: &str) -> &str {
@@ -86,20 +97,23 @@ pub(super) async fn ask(
     let view = console.view();
     let person = view.user(&name).ok_or_else(|| nobody(&name))?;
     let typed = parameter(&query.unwrap_or_default(), TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
-    let is_unsaved = typed.is_some();
-    let typed = typed.map_or_else(|| PersonForm::of(person.profile), |form| PersonForm::read(&form));
-    Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, typed, FormProblem::default()) }))
+    let (is_unsaved, mut form, stored) = (typed.is_some(), typed.unwrap_or_default(), PersonForm::of(person.profile));
+    let basis = stored.snapshot(&form).rebase(&mut form, &console.app.text).map_err(IntoResponse::into_response)?;
+    let typed = if is_unsaved { PersonForm::read(&form) } else { stored };
+    Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, typed, basis) }))
 }
 
-fn page<'a>(
-    console: &Console,
-    view: &'a View,
-    name: &'a str,
-    typed: PersonForm,
-    problem: FormProblem,
-) -> EditPage<'a> {
+fn page<'a>(console: &Console, view: &'a View, name: &'a str, typed: PersonForm, basis: Basis) -> EditPage<'a> {
     let frame = console.frame(Here::People, "");
-    EditPage { frame, name: called(view, name), page: below(name), typed, is_unsaved: false, problem }
+    EditPage {
+        frame,
+        name: called(view, name),
+        page: below(name),
+        typed,
+        basis,
+        is_unsaved: false,
+        problem: FormProblem::default(),
+    }
 }
 
 /// Saves the profile. Links are mailed to the address, so changing it requires a fresh sign-in, as links do.
@@ -107,18 +121,23 @@ pub(super) async fn save(console: Console, Named(name): Named, request: Request)
     let body = read::body(request.into_body(), MAX_BYTES).await;
     let body = body.map_err(|unread| ApiError::from(unread).into_response())?;
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    let typed = PersonForm::read(&form);
-    let before =
-        console.view().user(&name).map(|person| PersonForm::of(person.profile)).ok_or_else(|| nobody(&name))?;
+    let snapshot = |view: &View| Some(PersonForm::of(view.user(&name)?.profile).snapshot(&form));
+    let save = |edit| save_profile(&console, &name, &body, edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::User(name.clone()), snapshot, save).await)
+}
+
+async fn save_profile(console: &Console, name: &str, body: &[u8], edit: Arc<Edit>) -> Result<Response, Response> {
+    let typed = PersonForm::read(&edit.form);
+    let before = edit.view.user(name).map(|person| PersonForm::of(person.profile)).ok_or_else(|| nobody(name))?;
     if typed.changes_address(&before) {
-        fresh_with(&console, &format!("{}/edit", below(&name)), &body)?;
+        fresh_with(console, &format!("{}/edit", below(name)), body)?;
     }
-    let question = EditUser { name: name.clone(), profile: typed.profile(&before), password: None };
-    Ok(match console.change(question, &Wait::chosen(form.get("wait"))).await {
-        Ok(((), receipt)) => console.done(&page_of(&name), "saved", &receipt),
+    let question = EditUser { name: name.to_owned(), profile: typed.profile(&before), password: None };
+    Ok(match console.save(&edit, question).await {
+        Ok(((), receipt)) => console.done(&page_of(name), "saved", &receipt),
         Err(error) => {
             let problem = FormProblem::of(&error, &FIELDS);
-            again(&page(&console, &console.view(), &name, typed, problem))
+            again(&EditPage { problem, ..page(console, &edit.view, name, typed, edit.basis.clone()) })
         }
     })
 }

@@ -1,9 +1,11 @@
 //! The page of one person: their profile, their groups, and what an administrator can do for them.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
-use symbolon_core::admin::{EditUser, EndListedSession, SetMembership};
+use symbolon_core::admin::{EditUser, Editable, EndListedSession, SetMembership};
 use symbolon_core::login::foreign_hash;
 use symbolon_core::state::{Group, Member, Namespace, Profile, User, View};
 
@@ -15,6 +17,7 @@ use super::list::PROPOSED_GROUPS;
 use super::{below, called, help, is_in_directory, nobody, page_of, question_of, ways_in, why};
 use crate::http::account::app_passwords::{self, ShownAppPassword};
 use crate::http::account::{ShownApp, ShownSession, apps, shown_session};
+use crate::http::edit_form::{self, Edit};
 use crate::http::login::people::{again, go, render};
 use crate::http::login::session::session_id;
 use crate::http::middleware::read::{self, Named, Wait};
@@ -183,13 +186,18 @@ pub(super) async fn change_claim(
     request: Request,
 ) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let question = EditUser { name: name.clone(), profile: claims::change(&form), password: None };
-    match console.change(question, &Wait::default()).await {
-        Ok(((), receipt)) => Ok(console.done(&page_of(&name), "saved", &receipt)),
+    let snapshot = |view: &View| Some(ClaimList::of(view.own_claims(&name)).snapshot(&form));
+    let save = |edit| save_claim(&console, &name, edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::User(name.clone()), snapshot, save).await)
+}
+
+async fn save_claim(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+    let question = EditUser { name: name.to_owned(), profile: claims::change(&edit.form), password: None };
+    match console.save(&edit, question).await {
+        Ok(((), receipt)) => Ok(console.done(&page_of(name), "saved", &receipt)),
         Err(error) => {
-            let view = console.view();
-            let page = page(&console, &view, &name, "").await.ok_or_else(|| nobody(&name))?;
-            Ok(again(&PersonPage { claims: page.claims.refused(&form, &error), ..page }))
+            let page = page(console, &edit.view, name, "").await.ok_or_else(|| nobody(name))?;
+            Ok(again(&PersonPage { claims: page.claims.refused(&edit, &error), ..page }))
         }
     }
 }

@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 use super::form::{Area, Control, Form};
 use crate::http::ApiError;
 use crate::http::console::Console;
+use crate::http::edit_form::Basis;
 use crate::http::middleware::read::FormFields;
 use crate::setup::branding::Logo;
 
@@ -33,6 +34,7 @@ pub(super) struct Draft {
     /// The state of the same-users confirmation; `None` until it is required.
     pub(super) same_users: Option<bool>,
     pub(super) test_input: String,
+    pub(super) basis: Basis,
 }
 
 impl Draft {

@@ -83,7 +83,7 @@ impl Form {
         self.section_name().map_or_else(|| "policies".to_owned(), |name| name.to_string())
     }
 
-    fn section_name(&self) -> Option<SectionName> {
+    pub(super) fn section_name(&self) -> Option<SectionName> {
         match self.area {
             Area::Site => Some(SectionName::Pages),
             Area::Mail => Some(SectionName::Mail),

@@ -9,19 +9,23 @@ mod presets;
 mod providers;
 mod remove;
 
+use std::sync::Arc;
+
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::body::Bytes;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
-use symbolon_core::state::MAX_SITE_LOGO_BYTES;
+use symbolon_core::admin::Editable;
+use symbolon_core::state::{MAX_SITE_LOGO_BYTES, View};
 
 use self::draft::Draft;
-use self::form::{Area, Form};
+use self::form::{Area, Control, Form};
 use self::page::Outcome;
 use super::{Console, parameter};
 use crate::http::ApiError;
 use crate::http::admin::{self, Admin};
+use crate::http::edit_form::{self, Edit};
 use crate::http::middleware::read::{self, FormFields, Wait};
 use crate::http::middleware::routing::{Routes, get};
 use crate::settings::Mode;
@@ -46,10 +50,12 @@ pub(super) fn routes() -> Routes {
 }
 
 /// The section that a form edits. That of a new provider is empty.
-fn stored(console: &Console, form: &Form) -> Result<SettingsSection, Response> {
+fn stored(console: &Console, view: &View, form: &Form) -> Result<SettingsSection, Response> {
     match form.is_new {
         true => Ok(SettingsSection::default()),
-        false => admin::settings::section(&console.app, &form.section()).map_err(IntoResponse::into_response),
+        false => {
+            admin::settings::section_in(&console.app, view, &form.section()).map_err(IntoResponse::into_response)
+        }
     }
 }
 
@@ -59,8 +65,9 @@ fn unread(console: &Console, area: Area, error: ApiError) -> Response {
     if area != Area::Site || error.status != 413 {
         return error.into_response();
     }
-    let Ok(section) = stored(console, &form) else { return error.into_response() };
+    let Ok(section) = stored(console, &console.view(), &form) else { return error.into_response() };
     let (mut draft, problem) = (Draft::of(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
+    draft.basis = page::snapshot(&form, &section).basis();
     draft.problems.insert("logo".to_owned(), console.app.text.say(&problem).into_owned());
     (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, Outcome::Refused, ""))
         .into_response()
@@ -71,8 +78,10 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
     console.must_be_fresh()?;
     let query = query.unwrap_or_default();
     let form = form.with_preset(parameter(&query, "preset").as_deref());
-    let section = stored(&console, &form)?;
+    let section = stored(&console, &console.view(), &form)?;
     let mut draft = Draft::of(section.values.clone());
+    // The values of a preset count as the user's edits.
+    draft.basis = page::snapshot(&form, &section).basis();
     if let Some(Ok(values)) = form.preset.map(|preset| presets::values(preset, &query)) {
         draft.values.extend(values);
     }
@@ -80,8 +89,26 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
 }
 
 async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Option<Bytes>) -> Page {
-    let section = stored(console, form)?;
+    let object = form.section_name().map_or(Editable::Policies, Editable::Section);
+    let snapshot = |view: &View| {
+        let section = stored(console, view, form).ok().filter(|section| section.source != "file")?;
+        Some(page::snapshot(form, &section).confirming(secret_destinations(form, fields)))
+    };
+    let respond = |edit| respond(console, form, file.clone(), edit);
+    Ok(edit_form::submit(&console.app, fields, object, snapshot, respond).await)
+}
+
+/// The keys that decide where the entered secrets are sent. A secret is meant for the server that the form showed.
+fn secret_destinations(form: &Form, fields: &FormFields) -> Vec<&'static str> {
+    let is_entered = |key: &str| fields.get(key).or(fields.get(&format!("{key}-carried"))).is_some();
+    let secrets = form.specs().into_iter().filter(|spec| spec.control == Control::Secret && is_entered(spec.key));
+    secrets.filter_map(|spec| Some(form.section_name()?.secret_binding(spec.key))).flatten().copied().collect()
+}
+
+async fn respond(console: &Console, form: &Form, file: Option<Bytes>, edit: Arc<Edit>) -> Page {
+    let (section, fields) = (stored(console, &edit.view, form)?, &edit.form);
     let mut draft = Draft::read(console, form, fields, file);
+    draft.basis = edit.basis.clone();
     if section.source == "file" && fields.get("action") == Some("test") {
         // A read-only form submits no values. It is shown again with those of the file.
         draft = Draft::of(section.values.clone());
@@ -102,7 +129,7 @@ async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Optio
     } else {
         let result = match fields.get("action") {
             Some("test") => test(console, form, &section, &draft).await,
-            _ => save(console, form, &draft).await,
+            _ => save(console, form, &section, &draft, &edit).await,
         };
         match result {
             Ok(response) => return Ok(response),
@@ -115,11 +142,25 @@ async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Optio
     Ok((status, page::render(console, form, &section, &draft, outcome, "")).into_response())
 }
 
-async fn save(console: &Console, form: &Form, draft: &Draft) -> Result<Response, ApiError> {
+async fn save(
+    console: &Console,
+    form: &Form,
+    section: &SettingsSection,
+    draft: &Draft,
+    edit: &Edit,
+) -> Result<Response, ApiError> {
     let admin = Admin::judged(&console.app, &console.session, &console.path)?;
-    let body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
-    let wait = Wait::default().or_a_moment();
-    let (_, receipt) = admin::settings::save(&console.app, admin, &form.section(), &body, Mode::Patch, &wait).await?;
+    let mut body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
+    if edit.form.get(edit_form::FIELD).is_some() {
+        // A control cannot represent every value: an empty list, for example, would be saved as the default.
+        let unchanged = page::snapshot(form, section).unchanged(&edit.form);
+        body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
+    }
+    let (name, wait) = (form.section(), Wait::default().or_a_moment());
+    let save = |precondition| {
+        admin::settings::save(&console.app, admin.provided(precondition), &name, &body, Mode::Patch, &wait)
+    };
+    let (_, receipt) = edit.commit(save).await?;
     Ok(console.done(form.area.path(), "saved", &receipt))
 }
 

@@ -11,6 +11,7 @@ use super::presets::{self, PresetCard};
 use super::{labels, providers};
 use crate::http::console::Console;
 use crate::http::console::frame::{Frame, Here};
+use crate::http::edit_form::{FieldKind, Snapshot};
 use crate::http::login::people;
 use crate::i18n::{Texts, Words};
 
@@ -136,6 +137,19 @@ fn shown(value: &Value) -> String {
         Value::Array(items) => items.iter().map(shown).collect::<Vec<_>>().join("\n"),
         other => other.to_string(),
     }
+}
+
+/// The stored values of a form's fields. Secrets and images are sent only when they are changed.
+pub(super) fn snapshot(form: &Form, section: &SettingsSection) -> Snapshot {
+    form.specs().iter().fold(Snapshot::default(), |all, spec| {
+        let kind = match spec.control {
+            Control::Secret | Control::Image => return all,
+            Control::Checkbox => FieldKind::Checkbox,
+            Control::Lines => FieldKind::Lines,
+            Control::Text | Control::Number | Control::Select(_) | Control::Pem => FieldKind::Text,
+        };
+        all.field(spec.key, kind, &shown(section.values.get(spec.key).unwrap_or(&spec.default)))
+    })
 }
 
 pub(super) fn render(

@@ -114,7 +114,7 @@ async fn add(console: Console, request: Request) -> Page {
 /// The form of an existing provider.
 pub(super) fn existing(console: &Console, name: String) -> Result<Form, Response> {
     let form = Form { name, ..Form::of(Area::Provider) };
-    Ok(Form { protocol: protocol_of(&stored(console, &form)?.values).to_owned(), ..form })
+    Ok(Form { protocol: protocol_of(&stored(console, &console.view(), &form)?.values).to_owned(), ..form })
 }
 
 async fn show(console: Console, Named(name): Named) -> Page {

@@ -1,0 +1,103 @@
+//! Conditional requests (RFC 9110, section 13), and atomic read-modify-write for handlers.
+
+use std::sync::Arc;
+
+use axum::extract::MatchedPath;
+use axum::response::{IntoResponse, Response};
+use hyper::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
+use hyper::http::request::Parts;
+use serde::Serialize;
+use symbolon_core::admin::{Editable, Precondition, PreconditionFailed};
+use symbolon_core::state::{Kind, View};
+
+use super::{Admin, names, settings, users};
+use crate::http::middleware::reply::to_json;
+use crate::http::{ApiError, App};
+
+/// How often a handler derives a change again. An attempt fails only if another change to the object succeeded.
+pub(in crate::http) const MAX_ATTEMPTS: usize = 32;
+
+impl From<PreconditionFailed> for ApiError {
+    fn from(failed: PreconditionFailed) -> ApiError {
+        ApiError::new(412, "precondition_failed", failed.to_string())
+    }
+}
+
+/// The error for a change that lost against others, if the caller set no precondition.
+pub(in crate::http) fn conflict() -> ApiError {
+    ApiError::new(409, "conflict", PreconditionFailed.to_string())
+}
+
+/// Responds with an object and its `ETag`. `body` must have been read from `view`.
+pub(super) fn tagged(view: &View, object: &Editable, body: impl Serialize) -> Response {
+    (object.revision(view).map(|revision| [(ETAG, format!("\"{revision}\""))]), to_json(body)).into_response()
+}
+
+/// The object at or above a route's path. `target` is the first path parameter.
+fn object_of(app: &App, route: &str, target: &str) -> Option<Editable> {
+    Some(match route.strip_prefix("/api/admin/")?.split('/').next()? {
+        "role-groups" => Editable::RoleGroups,
+        _ if target.is_empty() => return None,
+        "clients" => Editable::App(target.to_owned()),
+        "users" => Editable::User(users::meant(app, target.to_owned())),
+        "groups" => Editable::Group(names::group_key(app, target)),
+        "settings" => settings::object(target).ok()?,
+        other => Editable::Plain(Kind::plain().find(|(kind, _)| kind.name == other)?.0, target.to_owned()),
+    })
+}
+
+/// Reads the preconditions of a change. The core checks them at commit. They are also checked here, so that an
+/// outdated request gets 412 instead of an error about its body.
+pub(super) fn preconditions(app: &App, parts: &Parts, target: &str) -> Result<Vec<Precondition>, ApiError> {
+    let mut all = Vec::new();
+    for (header, must_match) in [(IF_MATCH, true), (IF_NONE_MATCH, false)] {
+        if parts.method.is_safe() || !parts.headers.contains_key(&header) {
+            continue;
+        }
+        let lines = parts.headers.get_all(header).into_iter().map(|line| line.to_str().unwrap_or_default());
+        let tags: Vec<&str> = lines.flat_map(|line| line.split(',')).map(str::trim).collect();
+        // A compressing proxy marks a tag as weak, but it still identifies the same values.
+        let revision = |tag: &&str| tag.trim_start_matches("W/").trim_matches('"').to_owned();
+        let revisions = (tags != ["*"]).then(|| tags.iter().map(revision).collect());
+        match object_of(app, parts.extensions.get().map_or("", MatchedPath::as_str), target) {
+            Some(object) => all.push(Precondition { object, revisions, must_match }),
+            None if must_match && revisions.is_some() => {
+                return Err(ApiError::new(412, "precondition_failed", "this resource has no ETag: omit If-Match"));
+            }
+            None => {}
+        }
+    }
+    check(&all, &app.handle.view())?;
+    Ok(all)
+}
+
+fn check(preconditions: &[Precondition], view: &View) -> Result<(), PreconditionFailed> {
+    preconditions.iter().all(|precondition| precondition.is_met(view)).then_some(()).ok_or(PreconditionFailed)
+}
+
+impl Admin {
+    /// Adds a precondition to the caller's changes.
+    pub(in crate::http) fn provided(mut self, precondition: Precondition) -> Admin {
+        self.2.push(precondition);
+        self
+    }
+}
+
+/// Runs `change`, which derives a change of `object` from a view, until no other change intervenes.
+pub(super) async fn atomically<T, F: Future<Output = Result<T, ApiError>>>(
+    app: &App,
+    admin: Admin,
+    object: Editable,
+    change: impl Fn(Admin, Arc<View>) -> F,
+) -> Result<T, ApiError> {
+    for _ in 0..MAX_ATTEMPTS {
+        let view = Arc::clone(&app.handle.view());
+        check(&admin.2, &view)?;
+        match change(admin.clone().provided(Precondition::unchanged(object.clone(), &view)), view).await {
+            // Revisions exclude secrets. `SaveSettings` reports a changed secret as a conflict.
+            Err(error) if error.status == 412 || error.error == "conflict" => {}
+            result => return result,
+        }
+    }
+    Err(conflict())
+}

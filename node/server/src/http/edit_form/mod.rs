@@ -1,0 +1,85 @@
+//! Saves only what the user changed in a form that edits a stored object.
+//!
+//! A page describes its fields as a [`Snapshot`], and renders that snapshot's [`Basis`] inside the form. [`submit`]
+//! rewrites the submitted fields as if the user had made the same edits on a freshly loaded page.
+
+mod snapshot;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use askama::Template;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_core::admin::{Editable, Precondition};
+use symbolon_core::state::View;
+
+pub(super) use self::snapshot::{EMPTY_LIST, FIELD, FieldKind, PREFILLED, Shown, Snapshot};
+use super::ApiError;
+use super::admin::conditional::{MAX_ATTEMPTS, conflict};
+use super::middleware::read::FormFields;
+use super::pages::Pages;
+
+/// The hidden input that records what a form shows, and a note for each conflict.
+#[derive(Clone, Default, Template)]
+#[template(path = "form-basis.html")]
+pub(super) struct Basis {
+    shown: String,
+    conflicts: Vec<String>,
+}
+
+/// One attempt to save a form.
+pub(super) struct Edit {
+    /// The state from which the change must be derived.
+    pub(super) view: Arc<View>,
+    /// The values of `view`, with the user's edits.
+    pub(super) form: FormFields,
+    /// The basis for a page that shows `form` again.
+    pub(super) basis: Basis,
+    precondition: Precondition,
+    is_outdated: AtomicBool,
+}
+
+impl Edit {
+    /// Runs `change` with the precondition that it must pass to the core, unless a field is in conflict.
+    pub(super) async fn commit<T, F>(&self, change: impl FnOnce(Precondition) -> F) -> Result<T, ApiError>
+    where
+        F: Future<Output = Result<T, ApiError>>,
+    {
+        if !self.basis.conflicts.is_empty() {
+            return Err(conflict());
+        }
+        let result = change(self.precondition.clone()).await;
+        self.is_outdated.store(result.as_ref().is_err_and(|error| error.status == 412), Ordering::Relaxed);
+        result
+    }
+}
+
+/// Handles a submitted form. `save` is called again if the object changes before it [commits](Edit::commit).
+/// `snapshot` returns `None` if there is nothing to merge, as for a missing object or a form with only a button.
+pub(super) async fn submit<F: Future<Output: IntoResponse>>(
+    app: &Pages,
+    sent: &FormFields,
+    object: Editable,
+    snapshot: impl Fn(&View) -> Option<Snapshot>,
+    save: impl Fn(Arc<Edit>) -> F,
+) -> Response {
+    let mut attempts = 0;
+    loop {
+        let (view, mut form) = (Arc::clone(&app.handle.view()), sent.clone());
+        let basis = match snapshot(&view).unwrap_or_default().rebase(&mut form, &app.text) {
+            Ok(basis) => basis,
+            Err(error) => return error.into_response(),
+        };
+        let precondition = Precondition::unchanged(object.clone(), &view);
+        let edit = Arc::new(Edit { view, form, basis, precondition, is_outdated: AtomicBool::new(false) });
+        let mut response = save(edit.clone()).await.into_response();
+        if !edit.basis.conflicts.is_empty() && response.status() == StatusCode::BAD_REQUEST {
+            *response.status_mut() = StatusCode::CONFLICT;
+        }
+        attempts += 1;
+        if !edit.is_outdated.load(Ordering::Relaxed) || attempts == MAX_ATTEMPTS {
+            return response;
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! The three-way merge of what a form showed, what the user submitted, and what is stored now.
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use symbolon_core::mutants::{self, Mutant};
+
+use super::Basis;
+use crate::http::ApiError;
+use crate::http::middleware::read::FormFields;
+use crate::i18n::Texts;
+
+/// The name of the hidden input.
+pub(in crate::http) const FIELD: &str = "shown_values";
+/// The text of a list that is set but empty. A blank field means that the list is not set.
+pub(in crate::http) const EMPTY_LIST: &str = "[]";
+/// The value of a checkbox that is checked because of the stored value, and not by the user.
+pub(in crate::http) const PREFILLED: &str = "prefilled";
+const DIGEST_BYTES: usize = 12;
+
+/// How a field is submitted and merged.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::http) enum FieldKind {
+    Text,
+    /// Checked unless its value is empty.
+    Checkbox,
+    /// A list with one item per line.
+    Lines,
+    /// A list whose items are separated by spaces.
+    Words,
+    /// Checkboxes that share a name. The value has one line for each that is checked.
+    Choices,
+}
+
+/// The stored values of a form's fields. It must not contain secrets.
+#[derive(Default)]
+pub(in crate::http) struct Snapshot {
+    subject: String,
+    fields: Vec<Field>,
+    confirmed: Vec<&'static str>,
+    omitted: Vec<&'static str>,
+}
+
+struct Field {
+    name: &'static str,
+    kind: FieldKind,
+    value: String,
+}
+
+/// What a submitted form showed: digests of each field and list item, so that large values are not sent twice.
+pub(in crate::http) struct Shown(Vec<u8>);
+
+fn digest(value: &Value) -> Vec<u8> {
+    Sha256::digest(value.to_string())[..DIGEST_BYTES].to_vec()
+}
+
+impl FieldKind {
+    /// A value's items, without the differences that browsers introduce.
+    fn items(self, value: &str) -> Vec<String> {
+        let mut items: Vec<String> = match self {
+            FieldKind::Text => vec![value.trim().replace(['\r', '\n'], "")],
+            FieldKind::Checkbox => Vec::from_iter((!value.is_empty()).then(|| PREFILLED.to_owned())),
+            FieldKind::Lines | FieldKind::Choices => value.lines().map(|line| line.trim().to_owned()).collect(),
+            FieldKind::Words => value.split_whitespace().map(str::to_owned).collect(),
+        };
+        items.retain(|item| !item.is_empty());
+        items
+    }
+
+    fn is_list(self) -> bool {
+        !matches!(self, FieldKind::Text | FieldKind::Checkbox)
+    }
+}
+
+impl Shown {
+    /// `None` for a form without the hidden input, all of whose fields count as edited.
+    pub(in crate::http) fn of(form: &FormFields) -> Result<Option<Shown>, ApiError> {
+        let Some(text) = form.get(FIELD).filter(|_| !mutants::on(Mutant::StaleFormOverwrites)) else {
+            return Ok(None);
+        };
+        match URL_SAFE_NO_PAD.decode(text) {
+            Ok(bytes) if bytes.len().is_multiple_of(DIGEST_BYTES) => Ok(Some(Shown(bytes))),
+            _ => Err(ApiError::new(400, "invalid", "a hidden field of the form is invalid: reload the page")),
+        }
+    }
+
+    /// Whether the field had exactly these items.
+    pub(in crate::http) fn had(&self, name: &str, items: &[impl serde::Serialize]) -> bool {
+        self.position(&json!([name, items])).is_some()
+    }
+
+    fn position(&self, value: &Value) -> Option<usize> {
+        let wanted = digest(value);
+        self.0.chunks(DIGEST_BYTES).position(|digest| digest == wanted)
+    }
+}
+
+impl Field {
+    fn write(&self, form: &mut FormFields, items: &[String]) {
+        match self.kind {
+            FieldKind::Text => form.set(self.name, [self.value.as_str()]),
+            FieldKind::Checkbox | FieldKind::Choices => form.set(self.name, items),
+            FieldKind::Lines => form.set(self.name, [items.join("\n")]),
+            FieldKind::Words => form.set(self.name, [items.join(" ")]),
+        }
+    }
+
+    /// Applies the additions and removals of both sides. `None` if they conflict.
+    fn merge(&self, shown: &Shown, typed: &[String], stored: &[String]) -> Option<Vec<String>> {
+        let position = |item: &String| shown.position(&json!([self.name, item]));
+        let is_reordered = !typed.iter().map(|item| position(item).unwrap_or(usize::MAX)).is_sorted();
+        let (first, second) = if is_reordered { (typed, stored) } else { (stored, typed) };
+        let all = first.iter().chain(second.iter().filter(|item| !first.contains(item)));
+        let is_kept = |item: &&String| position(item).is_none() || typed.contains(item) && stored.contains(item);
+        let merged: Vec<String> = all.filter(is_kept).cloned().collect();
+        // A blank list often means "no restriction", which the user did not ask for.
+        let is_emptied = merged.is_empty() && !typed.is_empty() && self.kind != FieldKind::Choices;
+        let is_contradictory = merged.len() > 1 && merged.iter().any(|item| item == EMPTY_LIST);
+        (self.kind.is_list() && !is_emptied && !is_contradictory).then_some(merged)
+    }
+}
+
+impl Snapshot {
+    /// For a form in which the user can name another object than the one shown. All fields then count as edited.
+    pub(in crate::http) fn about(subject: &str) -> Snapshot {
+        Snapshot { subject: subject.to_owned(), ..Snapshot::default() }
+    }
+
+    pub(in crate::http) fn field(mut self, name: &'static str, kind: FieldKind, value: &str) -> Snapshot {
+        self.fields.push(Field { name, kind, value: value.to_owned() });
+        self
+    }
+
+    pub(in crate::http) fn text(self, name: &'static str, value: &str) -> Snapshot {
+        self.field(name, FieldKind::Text, value)
+    }
+
+    pub(in crate::http) fn checkbox(self, name: &'static str, is_checked: bool) -> Snapshot {
+        self.field(name, FieldKind::Checkbox, if is_checked { PREFILLED } else { "" })
+    }
+
+    /// Names fields on which another edit of the user relies, so that any concurrent change to them is a conflict.
+    pub(in crate::http) fn confirming(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
+        self.confirmed.extend(names);
+        self
+    }
+
+    /// Names fields that the page does not render, and that keep their stored values.
+    pub(in crate::http) fn omitting(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
+        self.omitted.extend(names);
+        self
+    }
+
+    pub(in crate::http) fn basis(&self) -> Basis {
+        let mut bytes = digest(&json!(self.subject));
+        for Field { name, kind, value } in &self.fields {
+            let items = kind.items(if self.omitted.contains(name) { "" } else { value });
+            bytes.extend(digest(&json!([name, items])));
+            bytes.extend(items.iter().filter(|_| kind.is_list()).flat_map(|item| digest(&json!([name, item]))));
+        }
+        Basis { shown: URL_SAFE_NO_PAD.encode(bytes), conflicts: Vec::new() }
+    }
+
+    /// The fields that have their stored value in this form.
+    pub(in crate::http) fn unchanged(&self, form: &FormFields) -> Vec<&'static str> {
+        let unchanged = self.fields.iter().filter(|field| typed(field, form) == field.kind.items(&field.value));
+        unchanged.map(|field| field.name).collect()
+    }
+
+    /// Brings the changes since the page was loaded into the form. A field in conflict keeps the user's input.
+    pub(in crate::http) fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<Basis, ApiError> {
+        let mut basis = self.basis();
+        let shown = Shown::of(form)?.filter(|shown| shown.position(&json!(self.subject)).is_some());
+        let Some(shown) = shown else { return Ok(basis) };
+        for field in &self.fields {
+            let (typed, stored) = (typed(field, form), field.kind.items(&field.value));
+            let is_confirmed = self.confirmed.contains(&field.name);
+            if field.kind == FieldKind::Checkbox && typed == stored {
+                continue;
+            }
+            if shown.had(field.name, &typed) && !is_confirmed {
+                field.write(form, &stored);
+            } else if typed != stored && !shown.had(field.name, &stored) {
+                match field.merge(&shown, &typed, &stored).filter(|_| !is_confirmed) {
+                    Some(merged) => field.write(form, &merged),
+                    None => basis.conflicts.push(text.save_bar.conflict(field.name, stored.join(", ")).plain()),
+                }
+            }
+        }
+        Ok(basis)
+    }
+}
+
+fn typed(field: &Field, form: &FormFields) -> Vec<String> {
+    match field.kind {
+        FieldKind::Choices => form.all(field.name).map(str::to_owned).collect(),
+        kind => kind.items(form.get(field.name).unwrap_or_default()),
+    }
+}
