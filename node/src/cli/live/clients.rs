@@ -12,7 +12,7 @@ use super::fields::{self, FOR, Fields};
 use super::protocol_apps::import_metadata;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column};
-use super::{Applied, WaitArgs, all, change, change_or, holders, made};
+use super::{Applied, UNCHANGED, WaitArgs, all, change, change_or, edit, holders, made};
 use crate::cli::Failure;
 use crate::cli::reply::Reply;
 use symbolon_server::recipes::protocols::{METADATA_FIELD, selected_by};
@@ -151,6 +151,24 @@ impl ClientCommand {
     }
 }
 
+async fn set(node: &RemoteNode, id: &str, typed: &[String], wait: &WaitArgs) -> Result<(), Failure> {
+    let fields = known_fields().read(typed)?;
+    let derive = async |stored: &Value| {
+        let mut body = fields.applied_to(node, stored).await?;
+        body.retain(|name, value| name != "client_id" || *value != id);
+        if SECRETS.iter().any(|name| body.contains_key(*name)) {
+            let right = "client_id and client_secret cannot be set; to rotate the secret, run `symbolon app secret`";
+            return Err(Failure::Usage(right.into()));
+        }
+        import_metadata(&mut body).await?;
+        Ok(Value::Object(body))
+    };
+    let path = format!("/api/admin/clients/{}", segment(id));
+    let applied = edit::update(node, ("PATCH", &path), fields.reads(), wait, derive).await?;
+    warn(&applied.report(node, &format!("updated client {id}"), UNCHANGED).await?.decode()?);
+    Ok(())
+}
+
 impl RegisteredClientCommand {
     /// The app that a command changes, by the name that was typed.
     pub(super) fn changed(&self) -> Option<&str> {
@@ -231,19 +249,7 @@ impl RegisteredClientCommand {
                 Ok(())
             }
             RegisteredClientCommand::Set { id, fields, wait } => {
-                let id = id_of(node, &id).await?;
-                let mut body = known_fields().change(node, &path(&id), &fields).await?;
-                body.retain(|name, value| name != "client_id" || *value != id);
-                if SECRETS.iter().any(|name| body.contains_key(*name)) {
-                    let right = "client_id and client_secret cannot be set; to rotate the secret, run `symbolon \
-                         app secret`";
-                    return Err(Failure::Usage(right.into()));
-                }
-                import_metadata(&mut body).await?;
-                let done = format!("updated client {id}");
-                let answer = change(node, ("PATCH", &path(&id)), Some(&body.into()), &wait, &done).await?;
-                warn(&answer.decode()?);
-                Ok(())
+                set(node, &id_of(node, &id).await?, &fields, &wait).await
             }
             RegisteredClientCommand::Secret { id, wait } => {
                 let id = id_of(node, &id).await?;

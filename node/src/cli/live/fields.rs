@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use symbolon_core::characters::{Suspect, explain_name};
 use symbolon_core::state::normalized_origin;
 
+use super::edit::Reads;
 use super::reach::RemoteNode;
 use crate::cli::Failure;
 use symbolon_server::config::{self, claim};
@@ -64,6 +65,24 @@ pub(super) struct FieldArguments {
     changes: Vec<(String, How, Vec<Value>)>,
 }
 
+impl FieldArguments {
+    /// Only `+=` and `-=` need the stored object.
+    pub(super) fn reads(&self) -> Reads {
+        if self.changes.is_empty() { Reads::Nothing } else { Reads::Existing }
+    }
+
+    /// The fields to send in order to change the `stored` object.
+    pub(super) async fn applied_to(&self, node: &RemoteNode, stored: &Value) -> Result<Map<String, Value>, Failure> {
+        let mut fields = self.fields.clone();
+        for (name, how, mut values) in self.changes.clone() {
+            super::names::resolve_groups(node, &name, &mut values, &stored[&name]).await?;
+            let list = Fields::changed(&name, fields.get(&name).unwrap_or(&stored[&name]), how, &values);
+            fields.extend(list.map(|list| (name, list)));
+        }
+        Ok(fields)
+    }
+}
+
 impl Fields {
     /// The fields that a JSON Schema describes, plus the string fields named in `texts`.
     pub(super) fn in_schema(schema: &Value, texts: &[&str]) -> Fields {
@@ -88,27 +107,8 @@ impl Fields {
     pub(super) fn new_one(&self, typed: &[String]) -> Result<Map<String, Value>, Failure> {
         let FieldArguments { mut fields, changes } = self.read(typed)?;
         for (name, how, values) in changes {
-            let list = self.changed(&name, fields.get(&name).unwrap_or(&Value::Null), how, &values);
+            let list = Fields::changed(&name, fields.get(&name).unwrap_or(&Value::Null), how, &values);
             fields.extend(list.map(|list| (name, list)));
-        }
-        Ok(fields)
-    }
-
-    /// Converts typed fields to JSON, to change the existing object at this API path.
-    pub(super) async fn change(
-        &self,
-        node: &RemoteNode,
-        path: &str,
-        typed: &[String],
-    ) -> Result<Map<String, Value>, Failure> {
-        let FieldArguments { mut fields, changes } = self.read(typed)?;
-        if !changes.is_empty() {
-            let known = node.ask(("GET", path), None).await?.json;
-            for (name, how, mut values) in changes {
-                super::names::resolve_groups(node, &name, &mut values, &known[&name]).await?;
-                let list = self.changed(&name, fields.get(&name).unwrap_or(&known[&name]), how, &values);
-                fields.extend(list.map(|list| (name, list)));
-            }
         }
         Ok(fields)
     }
@@ -137,7 +137,8 @@ impl Fields {
         text
     }
 
-    fn read(&self, typed: &[String]) -> Result<FieldArguments, Failure> {
+    /// Parses typed fields, to change an object.
+    pub(super) fn read(&self, typed: &[String]) -> Result<FieldArguments, Failure> {
         let mut all = FieldArguments::default();
         for typed in typed {
             // Unlike other shells, cmd.exe does not strip single quotes.
@@ -233,7 +234,7 @@ impl Fields {
 
     /// The list after this change. `None` if a value is taken from an unset list, which must stay unset: an empty `for`
     /// would deny all users.
-    fn changed(&self, name: &str, list: &Value, how: How, values: &[Value]) -> Option<Value> {
+    fn changed(name: &str, list: &Value, how: How, values: &[Value]) -> Option<Value> {
         if how == How::Take && list.is_null() {
             return None;
         }

@@ -9,7 +9,7 @@ use symbolon_core::state::{Group, schema_of};
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
-use super::{WaitArgs, all, all_at, change, check_free, fields, made, names};
+use super::{WaitArgs, all, all_at, change, edit, fields, made, names};
 use crate::cli::Failure;
 
 #[derive(Subcommand)]
@@ -119,15 +119,11 @@ impl GroupCommand {
                 names::show_list(node, members(node, &name).await?, &columns)
             }
             GroupCommand::Add { name, fields, wait } => {
-                check_free(node, &path(&name), &format!("group {name}")).await?;
-                let body = known_fields().new_one(&fields)?.into();
-                let done = format!("added group {name}");
-                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
+                let body = || known_fields().new_one(&fields).map(Into::into);
+                edit::add(node, &path(&name), body, &wait, &format!("group {name}")).await
             }
             GroupCommand::Set { name, fields, wait } => {
-                let body = known_fields().change(node, &path(&name), &fields).await?.into();
-                let done = format!("saved group {name}");
-                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
+                edit::set(node, &path(&name), &known_fields().read(&fields)?, &wait, &format!("group {name}")).await
             }
             GroupCommand::Rename { name, new_name, wait } => {
                 names::rename(node, &path(&name), &format!("group {name}"), new_name, &wait).await

@@ -15,6 +15,7 @@ use symbolon_import::{File, MAX_BYTES, Parsed, Source};
 use symbolon_server::http::{report_shared_emails, split_import};
 use zeroize::Zeroizing;
 
+use super::edit::{self, Reads};
 use super::import_plan::{self, Plan};
 use super::import_realm::{REALMS, RealmArgs};
 use super::reach::RemoteNode;
@@ -134,14 +135,14 @@ impl ImportArgs {
         let batches = split_import(records, &options).map_err(|errors| Plan::of_errors(errors).fail(node))?;
         let (report, batches) = plan(node, batches).await?;
         let mut plan = Plan { report, notes, ..Plan::default() };
-        let realms = match realm.zip(realm_args).filter(|_| plan.report.errors.is_empty()) {
+        let new_realm = match realm.zip(realm_args).filter(|_| plan.report.errors.is_empty()) {
             Some((realm, args)) => args.plan(node, realm, &mut plan).await?,
             None => None,
         };
         if !plan.report.errors.is_empty() {
             return Err(plan.fail(node));
         }
-        let has_changes = plan.report.has_changes || realms.is_some();
+        let has_changes = plan.report.has_changes || new_realm.is_some();
         let is_asked = has_changes && !self.plan && !self.yes;
         match node.json {
             true if is_asked => eprint!("{}", plan.text()),
@@ -155,7 +156,7 @@ impl ImportArgs {
         if is_asked && !confirm::ask("Import?")? {
             return Err(Failure::Failed("canceled; nothing was changed".into()));
         }
-        let last = self.write(node, realms, &batches).await?;
+        let last = self.write(node, new_realm, &batches).await?;
         let applied = applied(last, &self.wait)?;
         plan.imported = true;
         plan.finish(node, &format!("imported from {}{}", options.source, holders(node, &applied.receipt).await))?;
@@ -186,25 +187,31 @@ impl ImportArgs {
         })
     }
 
-    /// Writes the realms and the batches, and returns the last response. Only that one waits for replication: a peer
+    /// Writes the realm and the batches, and returns the last response. Only that one waits for replication: a peer
     /// that has the last write has all earlier ones.
     async fn write(
         &self,
         node: &RemoteNode,
-        realms: Option<Vec<String>>,
+        new_realm: Option<String>,
         batches: &[ImportRequest],
     ) -> Result<Reply, Failure> {
         let (query, mut last) = (self.wait.query()?, None);
         // The settings come first, because a caller who may import can lack the right to change them.
-        if let Some(realms) = realms {
-            let body = json!({ "values": { "realms": realms } });
+        if let Some(realm) = new_realm {
+            let derive = async |stored: &serde_json::Value| {
+                let mut realms = stored["values"]["realms"].as_array().cloned().unwrap_or_default();
+                realms.retain(|other| *other != realm);
+                realms.push(json!(realm));
+                Ok(json!({ "values": { "realms": realms } }))
+            };
             let refused = |failure: Failure| {
                 Failure::Failed(format!(
                     "{}\nto import without the realm's URLs, add --no-realm-urls",
                     failure.message()
                 ))
             };
-            last = Some(node.ask(("PATCH", &format!("{REALMS}{query}")), Some(&body)).await.map_err(refused)?);
+            let applied = edit::update(node, ("PATCH", REALMS), Reads::Existing, &self.wait, derive).await;
+            last = Some(applied.map_err(refused)?.reply);
         }
         let bar = progress("Importing", batches);
         for (index, batch) in batches.iter().enumerate() {

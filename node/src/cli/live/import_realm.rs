@@ -28,16 +28,16 @@ pub(in crate::cli) struct RealmArgs {
 }
 
 impl RealmArgs {
-    /// Adds the realm to the plan. Returns the new list of served realms, unless it stays the same.
+    /// Adds the realm to the plan. Returns it if it must be added to the served realms.
     pub(super) async fn plan(
         &self,
         node: &RemoteNode,
         realm: String,
         plan: &mut Plan,
-    ) -> Result<Option<Vec<String>>, Failure> {
+    ) -> Result<Option<String>, Failure> {
         let section: SettingsSection = node.get(REALMS).await?;
         let listed = section.values.get("realms").and_then(|realms| realms.as_array()).into_iter().flatten();
-        let mut served: Vec<String> = listed.filter_map(|name| name.as_str()).map(str::to_owned).collect();
+        let served: Vec<String> = listed.filter_map(|name| name.as_str()).map(str::to_owned).collect();
         // A realm whose URLs are off is still named by its apps.
         let apps = all::<ClientResponse>(node, "clients").await?;
         let of_apps = apps.iter().filter_map(|(_, app)| app["keycloak_realm"].as_str());
@@ -54,7 +54,6 @@ impl RealmArgs {
             return Ok(None);
         }
         plan.realm_urls = Some(realm.clone());
-        served.push(realm);
-        Ok(Some(served))
+        Ok(Some(realm))
     }
 }

@@ -11,6 +11,7 @@ mod clients;
 mod cluster_settings;
 mod configuration;
 mod directory;
+mod edit;
 mod fields;
 mod groups;
 mod import;
@@ -259,6 +260,8 @@ fn in_runtime(act: impl Future<Output = Result<(), Failure>>) -> Result<(), Fail
     runtime.block_on(act)
 }
 
+const UNCHANGED: &str = "nothing changed: the stored values already match";
+
 /// Requests a change, then prints what was done and which nodes hold the change.
 async fn change(
     node: &RemoteNode,
@@ -268,7 +271,7 @@ async fn change(
     done: &str,
 ) -> Result<Reply, Failure> {
     let applied = made(node, endpoint, body, wait).await?;
-    applied.report(node, done, "nothing changed: the stored values already match").await
+    applied.report(node, done, UNCHANGED).await
 }
 
 /// Like [`change`], for a request without a body, with its own sentence for the case that nothing had to change.
@@ -361,16 +364,6 @@ async fn holders(node: &RemoteNode, receipt: &Receipt) -> String {
     match receipt.peers {
         0 => "; this node has no peers".to_owned(),
         peers => format!("; replicated to {held} of {peers} peers{}", node.names(&receipt.held_by).await),
-    }
-}
-
-/// Refuses to add something that exists, because the request would change it.
-async fn check_free(node: &RemoteNode, path: &str, what: &str) -> Result<(), Failure> {
-    let answer = node.send(&node.origin, ("GET", path), None).await.map_err(Failure::Failed)?;
-    match answer.status {
-        200 => Err(Failure::Failed(format!("{what} already exists (unchanged)"))),
-        404 => Ok(()),
-        _ => answer.success(&node.origin).map(drop).map_err(Failure::Failed),
     }
 }
 

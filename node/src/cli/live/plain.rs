@@ -7,7 +7,7 @@ use symbolon_core::state::{Kind, PlainKind};
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::field;
-use super::{WaitArgs, change, check_free, fields, list, one};
+use super::{WaitArgs, change, edit, fields, list, one};
 use crate::cli::Failure;
 
 /// The entries of this collection are named by the ids of clients.
@@ -94,15 +94,12 @@ impl CollectionCommand {
             }
             What::Show(name) => one::<PlainEntry>(node, &path(&name)).await,
             What::Add(name, typed, wait) => {
-                check_free(node, &path(&name), &format!("{} {name}", plain.noun)).await?;
-                let body = fields.new_one(&typed)?.into();
-                let done = format!("added {} {name}", plain.noun);
-                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await.map(drop)
+                let body = || fields.new_one(&typed).map(Into::into);
+                edit::add(node, &path(&name), body, &wait, &format!("{} {name}", plain.noun)).await
             }
             What::Set(name, typed, wait) => {
-                let body = fields.change(node, &path(&name), &typed).await?.into();
-                let done = format!("saved {} {name}", plain.noun);
-                change(node, ("PUT", &path(&name)), Some(&body), &wait, &done).await?;
+                edit::set(node, &path(&name), &fields.read(&typed)?, &wait, &format!("{} {name}", plain.noun))
+                    .await?;
                 if plain.noun == OF_CLIENTS {
                     let client = format!("/api/admin/clients/{}", segment(&name));
                     if node.ask(("GET", &client), None).await.is_err() {

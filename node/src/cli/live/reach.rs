@@ -201,7 +201,8 @@ impl RemoteNode {
         self.reply(endpoint, answer)
     }
 
-    fn reply(&self, endpoint: (&str, &str), answer: NodeResponse) -> Result<Reply, Failure> {
+    /// Converts an error response to a failure.
+    pub(super) fn reply(&self, endpoint: (&str, &str), answer: NodeResponse) -> Result<Reply, Failure> {
         // 502 means that this node is healthy, but a server that it called failed.
         if let (400..=499 | 502, Ok(error)) = (answer.status, ErrorBody::deserialize(&answer.body)) {
             return Err(Failure::Failed(error.message));
@@ -217,9 +218,22 @@ impl RemoteNode {
 
     /// Returns the node's response, whatever its status. Retries while the node reports that it has only just started.
     pub(super) async fn answer(&self, endpoint: (&str, &str), body: Option<&Value>) -> Result<NodeResponse, Failure> {
+        self.answer_if(None, endpoint, body).await
+    }
+
+    /// Like [`Self::answer`], with the name and value of a precondition header.
+    pub(super) async fn answer_if(
+        &self,
+        condition: Option<(&str, &str)>,
+        endpoint: (&str, &str),
+        body: Option<&Value>,
+    ) -> Result<NodeResponse, Failure> {
         let begun = Instant::now();
         loop {
-            let answer = self.send(&self.origin, endpoint, body).await.map_err(Failure::Failed)?;
+            let answer = self
+                .send_if(condition, &self.origin, endpoint, body.map(json_body))
+                .await
+                .map_err(Failure::Failed)?;
             let is_starting = ErrorBody::deserialize(&answer.body)
                 .is_ok_and(|error| [JUST_BEGUN, RELEASED_JUST_BEGUN].contains(&error.message.as_str()));
             if !is_starting || begun.elapsed() > START {
@@ -249,13 +263,22 @@ impl RemoteNode {
         (method, path): (&str, &str),
         body: Option<&Value>,
     ) -> Result<NodeResponse, String> {
-        let body = body.map(|body| ("application/json", body.to_string().into_bytes()));
-        self.send_bytes(origin, (method, path), body).await
+        self.send_bytes(origin, (method, path), body.map(json_body)).await
     }
 
     /// Like [`RemoteNode::send`], with a body of any media type.
     pub(super) async fn send_bytes(
         &self,
+        origin: &str,
+        (method, path): (&str, &str),
+        body: Option<(&str, Vec<u8>)>,
+    ) -> Result<NodeResponse, String> {
+        self.send_if(None, origin, (method, path), body).await
+    }
+
+    async fn send_if(
+        &self,
+        condition: Option<(&str, &str)>,
         origin: &str,
         (method, path): (&str, &str),
         body: Option<(&str, Vec<u8>)>,
@@ -284,6 +307,7 @@ impl RemoteNode {
             }
         };
         let mut right = vec![(header, value.as_str())];
+        right.extend(condition);
         right.extend(secret.as_deref().map(|secret| (SECRET_HEADER, secret)));
         right.extend(preflight.as_deref().map(|preflight| (operator::PREFLIGHT_HEADER, preflight)));
         right.extend(media_type.map(|media_type| ("content-type", media_type)));
@@ -304,6 +328,10 @@ impl RemoteNode {
         };
         format!(" ({})", ids.iter().map(name).collect::<Vec<_>>().join(", "))
     }
+}
+
+fn json_body(body: &Value) -> (&'static str, Vec<u8>) {
+    ("application/json", body.to_string().into_bytes())
 }
 
 /// The address at which a local command reaches a server that listens on `address`.

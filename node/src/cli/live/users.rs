@@ -10,6 +10,7 @@ use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
 use super::app_passwords::AppPasswordCommand;
+use super::edit::Reads;
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
 use super::show::{self, column, field};
@@ -197,10 +198,34 @@ pub(in crate::cli) fn known_fields() -> Fields {
     Fields::in_schema(&schema_of::<Profile>(), &["password", "password_hash", "username"]).and_list("groups")
 }
 
+/// The fields to send, and the groups to which `+=` and `-=` were applied. Comparing the result with those groups,
+/// and not with newer ones, leaves all other memberships alone. A user has no other list.
+async fn read_changes(
+    node: &RemoteNode,
+    path: &str,
+    typed: &[String],
+) -> Result<(Map<String, Value>, Option<Vec<String>>), Failure> {
+    let fields = known_fields().read(typed)?;
+    if fields.reads() == Reads::Nothing {
+        return Ok((fields.applied_to(node, &Value::Null).await?, None));
+    }
+    let stored = node.ask(("GET", path), None).await?;
+    Ok((fields.applied_to(node, &stored.json).await?, Some(stored.decode::<UserResponse>()?.groups)))
+}
+
 /// Adds the user to groups, and removes them from others, so that they are in exactly these groups. Returns whether
 /// a membership changed. Each gets its own request, because older nodes do not apply `groups` in an update.
-async fn set_groups(node: &RemoteNode, path: &str, groups: &[String], wait: &WaitArgs) -> Result<bool, Failure> {
-    let known = node.get::<UserResponse>(path).await?.groups;
+async fn set_groups(
+    node: &RemoteNode,
+    path: &str,
+    known: Option<Vec<String>>,
+    groups: &[String],
+    wait: &WaitArgs,
+) -> Result<bool, Failure> {
+    let known = match known {
+        Some(known) => known,
+        None => node.get::<UserResponse>(path).await?.groups,
+    };
     let groups = names::group_keys(node, groups, &known).await?;
     let new = groups.iter().filter(|group| !known.contains(group)).map(|group| ("PUT", group, "added the user to"));
     let old =
@@ -363,14 +388,14 @@ impl UserCommand {
                 print_link(node, &format!("{}/enrollment-link", path(&name)), "", false).await
             }
             UserCommand::Set { name, fields, profile, password, wait } => {
-                let mut profile = known_fields().change(node, &path(&name), &profile.merge(fields)?).await?;
+                let (mut profile, known) = read_changes(node, &path(&name), &profile.merge(fields)?).await?;
                 let groups = take_groups(&mut profile)?;
                 let mut body = UserBody { profile, ..UserBody::default() };
                 if password {
                     prompt_password(&mut body, &name)?;
                 }
                 if let Some(groups) = groups
-                    && set_groups(node, &path(&name), &groups, &wait).await?
+                    && set_groups(node, &path(&name), known, &groups, &wait).await?
                     && body.profile.is_empty()
                     && !password
                 {

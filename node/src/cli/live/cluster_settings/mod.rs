@@ -3,6 +3,8 @@
 mod output;
 mod values;
 
+use std::collections::BTreeMap;
+
 use clap::Subcommand;
 use serde_json::{Value, json};
 use symbolon_api::error::ErrorBody;
@@ -10,8 +12,9 @@ use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsTest
 
 pub(super) use self::output::presets;
 use self::values::{Changes, Keys};
+use super::edit::{self, Reads};
 use super::reach::{RemoteNode, segment};
-use super::{WaitArgs, change, change_or, made, show};
+use super::{UNCHANGED, WaitArgs, change_or, made, show};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/settings";
@@ -103,20 +106,26 @@ impl SettingsCommand {
                         "nothing to set: give KEY=VALUE or --preset; --help lists the keys".into(),
                     ));
                 }
-                let values = changes.values(node, &section).await?;
-                save(node, &section, SettingsBody { values, same_users: options.same_users }, &options.wait).await?;
+                let mut inputs = BTreeMap::new();
+                let values = |stored: &Value| changes.values(&section, stored, &mut inputs);
+                save(node, &section, changes.reads(), values, &options).await?;
                 output::next_steps(node, &section, changes.preset()?).await
             }
             SettingsCommand::Unset { section, keys, options } => {
                 let values = Keys::of(&section)?.defaults(&keys)?;
-                save(node, &section, SettingsBody { values, same_users: options.same_users }, &options.wait).await
+                save(node, &section, Reads::Nothing, |_| Ok(values.clone()), &options).await
             }
             SettingsCommand::Remove { section, wait } => {
                 let (done, unchanged) = (format!("removed {section}"), format!("the cluster does not set {section}"));
                 change_or(node, ("DELETE", &path_of(&section)), &wait, &done, &unchanged).await
             }
             SettingsCommand::Test { section, changes, to, user } => {
-                let values = changes.values(node, &section).await?;
+                let stored = if changes.reads() == Reads::Nothing {
+                    Value::Null
+                } else {
+                    stored_values(node, &section).await?
+                };
+                let values = changes.values(&section, &stored, &mut BTreeMap::new())?;
                 test(node, &section, &SettingsTestBody { values, to, user }).await
             }
             SettingsCommand::Adopt { sections, options } => adopt(node, sections, &options).await,
@@ -141,10 +150,19 @@ async fn stored_values(node: &RemoteNode, section: &str) -> Result<Value, Failur
     Ok(answer.success(&node.origin).map_err(Failure::Failed)?.body["values"].take())
 }
 
-async fn save(node: &RemoteNode, section: &str, body: SettingsBody, wait: &WaitArgs) -> Result<(), Failure> {
-    let done = format!("saved {section}");
-    let reply = change(node, ("PATCH", &path_of(section)), Some(&json!(body)), wait, &done).await;
-    output::warn(&reply.map_err(with_flag_name)?.decode()?);
+async fn save(
+    node: &RemoteNode,
+    section: &str,
+    reads: Reads,
+    mut values: impl FnMut(&Value) -> Result<BTreeMap<String, Value>, Failure>,
+    options: &SaveArgs,
+) -> Result<(), Failure> {
+    let same_users = options.same_users;
+    let derive =
+        async |stored: &Value| values(&stored["values"]).map(|values| json!(SettingsBody { values, same_users }));
+    let applied = edit::update(node, ("PATCH", &path_of(section)), reads, &options.wait, derive).await;
+    let reply = applied.map_err(with_flag_name)?.report(node, &format!("saved {section}"), UNCHANGED).await?;
+    output::warn(&reply.decode()?);
     Ok(())
 }
 

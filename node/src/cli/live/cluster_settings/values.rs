@@ -13,9 +13,8 @@ use symbolon_server::config;
 use symbolon_server::config::options::{self, OptionKind};
 use symbolon_server::settings::{self, Field, Upload};
 
-use super::stored_values;
+use crate::cli::live::edit::Reads;
 use crate::cli::live::fields::Fields;
-use crate::cli::live::reach::RemoteNode;
 use crate::cli::{Failure, ask_password};
 
 /// The largest image that is read. The node applies the exact limit, which is lower.
@@ -60,14 +59,19 @@ impl Changes {
         self.preset.as_deref().map(|name| Preset::find(name).ok_or_else(|| unknown(name))).transpose()
     }
 
-    /// The values to send to the node. Arguments take precedence over the preset.
-    pub(super) async fn values(&self, node: &RemoteNode, section: &str) -> Result<Values, Failure> {
+    /// Only `+=` and `-=` need the stored section.
+    pub(super) fn reads(&self) -> Reads {
+        let edits_list = |typed: &String| Argument::parse(0, typed).is_ok_and(|argument| argument.operator != "=");
+        if self.arguments.iter().any(edits_list) { Reads::Optional } else { Reads::Nothing }
+    }
+
+    /// The values to send to the node. Arguments take precedence over the preset. `inputs` caches files and secrets,
+    /// so that a retry does not prompt again.
+    pub(super) fn values(&self, section: &str, stored: &Value, inputs: &mut Values) -> Result<Values, Failure> {
         let keys = Keys::of(section)?;
         let arguments = self.arguments.iter().enumerate().map(|(index, typed)| Argument::parse(index, typed));
         let mut arguments = arguments.collect::<Result<Vec<_>, _>>()?;
         let mut values = self.preset_values(section, &mut arguments)?;
-        let edits_list = arguments.iter().any(|argument| argument.operator != "=");
-        let stored = if edits_list { stored_values(node, section).await? } else { Value::Null };
         let (verbatim, parsed): (Vec<_>, Vec<_>) = arguments.iter().partition(|argument| {
             keys.find(&argument.key).is_some_and(|field| field.is_secret || field.upload.is_some())
         });
@@ -87,8 +91,13 @@ impl Changes {
             if argument.operator != "=" || contents.contains_key(field.key) {
                 return Err(Failure::Usage(format!("{0} takes one value: use {0}=… once", field.key)));
             }
-            contents.insert(field.key.to_owned(), content(field, argument.value)?.into());
+            let input = match inputs.remove(field.key) {
+                Some(input) => input,
+                None => content(field, argument.value)?.into(),
+            };
+            contents.insert(field.key.to_owned(), input);
         }
+        inputs.clone_from(&contents);
         values.extend(contents);
         Ok(values)
     }
