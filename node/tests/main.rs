@@ -45,6 +45,7 @@ mod crypto_interop;
 mod device;
 mod directory;
 mod directory_recheck;
+mod edits;
 mod exchange;
 mod factors;
 mod fields;

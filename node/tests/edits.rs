@@ -1,0 +1,223 @@
+//! Edits on one node do not undo each other: open forms, conditional requests and parallel commands.
+
+use hyper::Request;
+use serde_json::{Value, json};
+
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::solo::Solo;
+use crate::common::{Answer, World, directory};
+
+const SHOWN: &str = "shown_values";
+const WIKI: &str = "clients/wiki";
+
+fn uris(names: &str) -> Vec<String> {
+    names.chars().map(|name| format!("https://{name}.example/cb")).collect()
+}
+
+async fn world() -> World {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = World::of(directory(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("abc") });
+    world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
+    world
+}
+
+async fn administrator(world: &World) -> Browser<'_> {
+    let mut alice = Browser::new(world);
+    alice.password("alice").await;
+    alice
+}
+
+async fn get(world: &World, path: &str) -> Answer {
+    world.json("GET", &format!("/api/admin/{path}"), None).await.expect(200)
+}
+
+async fn patch(world: &World, path: &str, body: Value) {
+    let answer = world.json("PATCH", &format!("/api/admin/{path}"), Some(body)).await;
+    assert!(answer.status < 300, "{answer:?}");
+}
+
+/// The hidden input of the first form with this action.
+fn shown(page: &Answer, action: &str) -> String {
+    value(html(page).split_once(&format!("action=\"{action}\"")).expect("the form exists").1, SHOWN)
+}
+
+async fn open(browser: &mut Browser<'_>, path: &str) -> String {
+    shown(&browser.get(path).await.expect(200), path)
+}
+
+async fn patch_if(browser: &mut Browser<'_>, path: &str, (name, tag): (&str, &str), body: &Value) -> u16 {
+    let request = Request::patch(format!("/api/admin/{path}")).header("content-type", "application/json");
+    browser.send(request.header(name, tag), body.to_string()).await.status
+}
+
+#[tokio::test]
+async fn stale_forms_keep_other_edits_and_report_a_conflict_once() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    let ldap = json!({ "client_id": "nas", "client_name": "NAS", "ldap": true });
+    world.json("POST", "/api/admin/clients", Some(ldap)).await.expect(201);
+    let redirects = uris("abc").join("\r\n");
+    let (none, claim) = (("wait", ""), ("claim", "team"));
+    for (page, action, more, field, object, pointer) in [
+        ("/ui/apps/wiki", "", ("redirect_uris", &*redirects), "name", WIKI, "/client_name"),
+        ("/ui/apps/nas", "", none, "name", "clients/nas", "/client_name"),
+        ("/ui/people/bob/edit", "", none, "given_name", "users/bob", "/given_name"),
+        ("/ui/people/bob", "/ui/people/bob/claims", claim, "value", "users/bob", "/claims/team"),
+        ("/ui/groups/ops", "", none, "description", "groups/ops", "/description"),
+        ("/ui/groups/ops", "/ui/groups/ops/claims", claim, "value", "groups/ops", "/claims/team"),
+        ("/ui/advanced?scope=s", "/ui/advanced/scopes", ("scope", "s"), "description", "scopes/s", "/description"),
+        ("/ui/settings", "", none, "name", "settings/pages", "/values/name"),
+        ("/ui/account", "/ui/account/name", none, "name", "users/alice", "/name"),
+    ] {
+        let action = if action.is_empty() { page } else { action };
+        let body = |text| pointer[1..].rsplit('/').fold(json!(text), |inner, key| json!({ key: inner }));
+        let stored = async || get(&world, object).await.json().pointer(pointer).expect("it is set").to_string();
+        patch(&world, object, body("first")).await;
+        let basis = shown(&alice.get(page).await.expect(200), action);
+        patch(&world, object, body("theirs")).await;
+        for typed in ["first", "theirs"] {
+            alice.post(action, &[more, (SHOWN, &basis), (field, typed)]).await.expect(303);
+            assert!(stored().await.contains("theirs"), "{action}");
+        }
+        let refused = alice.post(action, &[more, (SHOWN, &basis), (field, "mine")]).await.expect(409);
+        assert!(["value=\"mine\"", "theirs", "data-conflict"].iter().all(|part| html(&refused).contains(part)));
+        assert!(stored().await.contains("theirs"), "{action}");
+        alice.post(action, &[more, (SHOWN, &shown(&refused, action)), (field, "mine")]).await.expect(303);
+        assert!(stored().await.contains("mine"), "{action}");
+        alice.post(action, &[more, (SHOWN, "?"), (field, "first")]).await.expect(400);
+        alice.post(action, &[more, (field, "first")]).await.expect(303);
+        assert!(stored().await.contains("first"), "{action}");
+    }
+}
+
+#[tokio::test]
+async fn lists_merge_by_element_unless_that_would_empty_them() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    for (theirs, mine, status, result) in
+        [("bcd", "ace", 303, "cde"), ("cba", "abcd", 303, "cbad"), ("ab", "cba", 303, "ba"), ("a", "b", 409, "a")]
+    {
+        patch(&world, WIKI, json!({ "redirect_uris": uris("abc") })).await;
+        let basis = open(&mut alice, "/ui/apps/wiki").await;
+        patch(&world, WIKI, json!({ "redirect_uris": uris(theirs) })).await;
+        let form = [(SHOWN, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(mine).join("\r\n"))];
+        alice.post("/ui/apps/wiki", &form).await.expect(status);
+        assert_eq!(get(&world, WIKI).await.json()["redirect_uris"], json!(uris(result)));
+    }
+}
+
+#[tokio::test]
+async fn edit_that_relies_on_a_changed_field_is_a_conflict() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    let (access, profile, mail) = ("/ui/apps/wiki/access", "/ui/people/bob/edit", "/ui/settings/mail");
+    patch(&world, WIKI, json!({ "for": ["a"] })).await;
+    let basis = open(&mut alice, access).await;
+    patch(&world, WIKI, json!({ "for": [], "second_factor": "required" })).await;
+    alice.post(access, &[(SHOWN, &basis), ("who", "groups"), ("groups", "a\nb")]).await.expect(409);
+    alice.post(access, &[(SHOWN, &basis), ("who", "groups"), ("groups", "a")]).await.expect(303);
+    let wiki = get(&world, WIKI).await.json();
+    assert_eq!((&wiki["for"], &wiki["second_factor"]), (&json!([]), &json!("required")));
+
+    patch(&world, "users/bob", json!({ "email": "seen@example.org" })).await;
+    let basis = open(&mut alice, profile).await;
+    patch(&world, "users/bob", json!({ "email": "unseen@example.org" })).await;
+    let form = [(SHOWN, &*basis), ("email", "seen@example.org"), ("email_verified", "yes")];
+    alice.post(profile, &form).await.expect(409);
+
+    let (server, from) = ("smtps://seen.example", "id@example.org");
+    patch(&world, "settings/mail", json!({ "values": { "server": server, "from": from } })).await;
+    let basis = open(&mut alice, mail).await;
+    patch(&world, "settings/mail", json!({ "values": { "server": "smtps://unseen.example" } })).await;
+    let form = [(SHOWN, &*basis), ("server", server), ("from", from), ("user", "id"), ("password", "s3cr3t")];
+    assert!(!html(&alice.post(mail, &form).await.expect(409)).contains("s3cr3t"));
+}
+
+#[tokio::test]
+async fn simultaneous_forms_all_apply() {
+    let world = world().await;
+    let (mut one, mut other) = (administrator(&world).await, administrator(&world).await);
+    let basis = open(&mut one, "/ui/apps/wiki").await;
+    let save = async |browser: &mut Browser<'_>, names| {
+        let form = [(SHOWN, &*basis), ("name", "Wiki"), ("redirect_uris", &uris(names).join("\n"))];
+        browser.post("/ui/apps/wiki", &form).await.expect(303);
+    };
+    // While the disk is blocked, both handlers read the same state.
+    world.gate.shut();
+    tokio::join!(save(&mut one, "ac"), save(&mut other, "bc"), async {
+        tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+        world.gate.open();
+    });
+    assert_eq!(get(&world, WIKI).await.json()["redirect_uris"], json!(uris("c")));
+}
+
+#[tokio::test]
+async fn etag_permits_one_change() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    for path in ["groups/ops", "scopes/s"] {
+        let body = json!({ "description": "old" });
+        assert_eq!(patch_if(&mut alice, path, ("if-match", "*"), &body).await, 412);
+        assert_eq!(patch_if(&mut alice, path, ("if-none-match", "*"), &body).await, 200);
+        assert_eq!(patch_if(&mut alice, path, ("if-none-match", "*"), &body).await, 412);
+    }
+    for (path, body) in [
+        (WIKI, json!({ "client_name": "new" })),
+        (WIKI, json!({ "for": ["ops"] })),
+        ("users/bob", json!({ "groups": ["ops"] })),
+        ("groups/ops", json!({ "description": "new" })),
+        ("scopes/s", json!({ "description": "new" })),
+        ("settings/pages", json!({ "values": { "name": "new" } })),
+        ("settings/policies", json!({ "values": { "min_password_length": 15 } })),
+    ] {
+        let tag = get(&world, path).await.header("etag").to_owned();
+        assert!(patch_if(&mut alice, path, ("if-match", &format!("\"other\", {tag}")), &body).await < 300, "{path}");
+        assert_eq!(patch_if(&mut alice, path, ("if-match", &tag), &body).await, 412, "{path}");
+        let delete = Request::delete(format!("/api/admin/{path}")).header("if-match", &tag);
+        alice.send(delete, String::new()).await.error(412, "precondition_failed");
+    }
+}
+
+#[tokio::test]
+async fn etag_depends_on_neither_the_node_nor_a_secret() {
+    let mut tags = Vec::new();
+    for password in ["one", "other"] {
+        let world = world().await;
+        let values =
+            json!({ "server": "smtps://a.example", "from": "a@a.example", "user": "a", "password": password });
+        patch(&world, "settings/mail", json!({ "values": values })).await;
+        tags.push(get(&world, "settings/mail").await.header("etag").to_owned());
+    }
+    assert!(!tags[0].is_empty() && tags[0] == tags[1]);
+}
+
+#[test]
+fn parallel_list_commands_all_apply() {
+    let node = Solo::start("");
+    let groups = Vec::from_iter("abcdef".chars().map(String::from));
+    for group in &groups {
+        node.tells(&["group", "add", group], "");
+    }
+    node.tells(
+        &["client", "add", "Wiki", "client_id=wiki", &format!("redirect_uris={}", uris("abcdefg").join(","))],
+        "",
+    );
+    node.tells(&["user", "add", "eva", "password=correct horse battery"], "");
+    for (noun, name, edit, items, pointer, left) in [
+        ("app", "wiki", "redirect_uris-=", &uris("abcdef"), "/redirect_uris", 1),
+        ("settings", "policies", "two_factor_groups+=", &groups, "/values/two_factor_groups", 6),
+        ("settings", "keycloak", "realms+=", &groups, "/values/realms", 6),
+        ("user", "eva", "groups+=", &groups, "/groups", 6),
+    ] {
+        std::thread::scope(|scope| {
+            for item in items {
+                let node = &node;
+                scope.spawn(move || node.tells(&[noun, "set", name, &format!("{edit}{item}")], ""));
+            }
+        });
+        let stored = node.tells(&[noun, "show", name], "");
+        assert_eq!(stored.pointer(pointer).and_then(Value::as_array).map(Vec::len), Some(left), "{stored}");
+    }
+}
