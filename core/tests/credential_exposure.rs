@@ -9,7 +9,7 @@ use symbolon_core::admin::*;
 use symbolon_core::ask::{Actor, Context, Known};
 use symbolon_core::config::{Config, Policies, TwoFactorScope, Upstream};
 use symbolon_core::login::*;
-use symbolon_core::state::{ObjectKind, TokenGrant, TokenRole};
+use symbolon_core::state::{ObjectKind, SectionName, SettingValue, TokenGrant, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
@@ -73,10 +73,14 @@ fn reset(cluster: &mut Cluster, maker: Actor, mailed_to: Option<&str>) -> Logged
         Some(address) => cluster.ask(0, MakeMailedLink { like, address: address.into() }),
         None => cluster.ask(0, like),
     };
-    let link = link.expect("permitted").expect("a link").address.rsplit('/').next().expect("a value").to_owned();
+    use_link(cluster, 0, &link.expect("permitted").expect("a link"))
+}
+
+fn use_link(cluster: &mut Cluster, place: usize, link: &Link) -> LoggedIn {
+    let link = link.address.rsplit('/').next().expect("a value").to_owned();
     let form = UseLink { link: link.into(), user: "eva".into(), session: None, password: PASSWORD.to_owned().into() };
-    let session = cluster.ask(0, form).expect("a valid link");
-    cluster.ask(0, ContinueSession { session }).expect("a session")
+    let session = cluster.ask(place, form).expect("a valid link");
+    cluster.ask(place, ContinueSession { session }).expect("a session")
 }
 
 fn promote_by_apply(cluster: &mut Cluster) {
@@ -250,4 +254,61 @@ fn acceptance_ends_with_the_membership() {
             assert!(!is_admin(&cluster));
         }
     }
+}
+
+fn set_mail(cluster: &mut Cluster, place: usize, actor: Actor, key: &str, value: &str) {
+    let based_on = cluster.nodes[place].view.section(&SectionName::Mail).map(|section| section.settings.clone());
+    let mut settings = based_on.clone().unwrap_or_default();
+    settings.values.insert(key.into(), SettingValue::Text(value.into()));
+    let updates = vec![SectionUpdate { section: SectionName::Mail, settings, logo: None, based_on }];
+    cluster.ask(place, OnBehalfOf(actor, SaveSettings { updates, same_users: false })).expect("it is permitted");
+}
+
+/// A cluster without a help desk in which eva can request links, and a token with these grants.
+fn with_mail(grants: &[TokenGrant]) -> (Cluster, Actor) {
+    let mut cluster = cluster();
+    cluster.ask(0, DeleteUser { name: "hal".into() }).expect("he exists");
+    cluster.ask(0, set_address()).expect("she exists");
+    reset(&mut cluster, Actor::Operator, None);
+    set_mail(&mut cluster, 0, Actor::Operator, "server", "smtp.example.org");
+    let token = token(&mut cluster, grants);
+    cluster.run_ms(2_000);
+    (cluster, token)
+}
+
+fn request_link(cluster: &mut Cluster) -> Link {
+    cluster.ask(0, ForgotPassword { typed: "eva".into() }).expect("she has an address").link
+}
+
+#[test]
+fn link_sent_with_a_tokens_mail_settings_carries_a_role_only_with_the_grant_even_across_a_partition() {
+    for grants in [&[TokenGrant::Settings][..], &TokenGrant::ALL] {
+        let ((mut cluster, token), is_trusted) = (with_mail(grants), grants.len() > 1);
+        cluster.split(0, 1, true);
+        set_mail(&mut cluster, 0, token, "server", "smtp.other.example");
+        set_mail(&mut cluster, 1, Actor::Operator, "from", "id@example.org");
+        let link = request_link(&mut cluster);
+        assert_eq!(link.needs_trusted_mail, is_trusted);
+        use_link(&mut cluster, 1, &link);
+        heal(&mut cluster);
+        promote_by_apply(&mut cluster);
+        assert_eq!((is_admin(&cluster), cluster.nodes[1].view.is_mail_exposed()), (is_trusted, !is_trusted));
+        reset(&mut cluster, Actor::Operator, None);
+        assert!(is_admin(&cluster));
+    }
+}
+
+#[test]
+fn only_new_links_are_trusted_after_the_mail_settings_are_entered_again() {
+    let (mut cluster, token) = with_mail(&[TokenGrant::Settings]);
+    set_mail(&mut cluster, 0, token, "from", "bounces@other.example");
+    set_mail(&mut cluster, 0, Actor::Operator, "server", "relay.example.org");
+    let kept = request_link(&mut cluster);
+    cluster.ask(0, RemoveSettings { section: SectionName::Mail }).expect("it is removed");
+    set_mail(&mut cluster, 0, Actor::Operator, "server", "smtp.example.org");
+    use_link(&mut cluster, 0, &kept);
+    assert!(cluster.nodes[0].view.withholds_role("eva", ADMINS));
+    reset(&mut cluster, Actor::Operator, Some(ADDRESS));
+    promote_by_apply(&mut cluster);
+    assert!(is_admin(&cluster));
 }

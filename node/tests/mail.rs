@@ -22,7 +22,16 @@ const WITH_PASSWORD: Manners = Manners { tls: Tls::FromTheStart, asks_password: 
 
 pub fn message(to: &str) -> Message {
     let [place, subject, text, html] = ["Example", "A word", "Hello", "<p>Hello</p>"].map(str::to_owned);
-    Message { to: to.to_owned(), place, subject, text, html, date: Wall(1_798_000_000_000), id: [7; 16] }
+    Message {
+        to: to.to_owned(),
+        place,
+        subject,
+        text,
+        html,
+        date: Wall(1_798_000_000_000),
+        id: [7; 16],
+        needs_trusted_mail: false,
+    }
 }
 
 /// A mailer that sends through this server, whose certificate it may or may not trust.

@@ -7,7 +7,7 @@ use crate::ask::{Actor, Change, Revocation};
 use crate::fault::Invalid;
 use crate::state::{
     Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Membership, Passkey, Permission, Profile,
-    Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
+    SectionName, StoredSection, Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
 };
 
 /// Who controls how a credential is set.
@@ -15,7 +15,7 @@ use crate::state::{
 pub(crate) enum Channel {
     /// An administrator, the operator, or a mailbox that no lesser role has chosen.
     Trusted,
-    /// The help desk, or an API token without the `administrators` grant.
+    /// The help desk, or an API token without the `administrators` grant, or a mail server that it has configured.
     Lesser,
     /// A mailbox that a lesser role has chosen.
     ExposedMailbox,
@@ -78,6 +78,23 @@ impl Channel {
             let sub = pending::<Sub>(changes, &user).flatten().or_else(|| state.get(&user).copied());
             store(&user, &Exposure { sub, ..record }, changes);
         }
+        self.record_mail_settings(state, changes);
+    }
+
+    /// Records who controls the mail settings. An administrator's edit may keep a lesser role's values, so only a new
+    /// section is trusted again.
+    fn record_mail_settings(self, state: &View, changes: &mut Vec<Change>) {
+        let is_mail = |cell: &CellId| {
+            cell.collection == StoredSection::COLLECTION && SectionName::parse(&cell.id) == Some(SectionName::Mail)
+        };
+        if !changes.iter().filter_map(Change::cell).any(is_mail) || !state.knows(Exposure::COLLECTION) {
+            return;
+        }
+        if self == Channel::Lesser {
+            changes.push(put(Exposure::MAIL_SETTINGS, &Exposure::default()));
+        } else if self == Channel::Trusted && state.section(&SectionName::Mail).is_none() {
+            changes.extend(Change::remove_if_present::<Exposure>(state, Exposure::MAIL_SETTINGS));
+        }
     }
 }
 
@@ -125,11 +142,15 @@ fn pending<T: Member + Clone>(changes: &[Change], id: &str) -> Option<Option<T>>
     })
 }
 
+fn put(id: &str, record: &Exposure) -> Change {
+    Change::Put(CellId::of::<Exposure>(id), Value::from_bytes(&crate::codec::bytes_of(record)))
+}
+
 fn store(user: &str, record: &Exposure, changes: &mut Vec<Change>) {
     let cell = CellId::of::<Exposure>(user);
     changes.retain(|change| change.cell() != Some(&cell));
     changes.push(match record.has_credential() || !record.addresses.is_empty() {
-        true => Change::Put(cell, Value::from_bytes(&crate::codec::bytes_of(record))),
+        true => put(user, record),
         false => Change::Remove(cell),
     });
 }

@@ -55,6 +55,8 @@ pub struct Link {
     pub address: Zeroizing<String>,
     /// When the link expires, unless it is used first.
     pub expires: Wall,
+    /// Whether the link must not be sent while [`View::is_mail_exposed`], because it sets trusted credentials.
+    pub needs_trusted_mail: bool,
 }
 
 /// The encrypted content of a link.
@@ -244,7 +246,11 @@ impl Letter {
     fn seal(&self, on: &Context<'_>) -> Option<Link> {
         let (value, issuer) = (sealed::hide_value(on, LABEL, self)?, &on.state.config.issuer);
         let address = format!("{}/ui/link/{}", issuer.trim_end_matches('/'), *value);
-        Some(Link { address: address.into(), expires: self.expires() })
+        Some(Link {
+            address: address.into(),
+            expires: self.expires(),
+            needs_trusted_mail: !self.is_by_exposed_mail(),
+        })
     }
 
     fn expires(&self) -> Wall {

@@ -172,7 +172,8 @@ impl Decision for RequestEmailChange {
         let known = on.state.cutoffs(&EmailChange::subjects(key)).to_text();
         let former = user.profile.email.clone();
         let pending = EmailChange { sub: user.sub, address: address.clone(), former, id, expires, known };
-        let confirmation = EmailConfirmation { address, link: Link { address: url.into(), expires } };
+        let confirmation =
+            EmailConfirmation { address, link: Link { address: url.into(), expires, needs_trusted_mail: false } };
         Ok((confirmation, vec![Change::put(key.as_str(), &pending)?]))
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use minicbor::{Decode, Encode};
 
-use super::{Collection, Member, Sub, View};
+use super::{Collection, Member, SectionName, Sub, View};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 
@@ -50,6 +50,10 @@ impl Member for Exposure {
 }
 
 impl Exposure {
+    /// The ID of an empty record that exists while the mail settings contain a lesser role's changes. No login name
+    /// has a control character.
+    pub(crate) const MAIL_SETTINGS: &str = "\u{1}mail";
+
     /// Whether a lesser role may be able to sign in as the user.
     pub fn has_credential(&self) -> bool {
         self.password || self.factors || !self.accounts.is_empty()
@@ -69,6 +73,14 @@ impl Exposure {
 }
 
 impl View {
+    /// Whether a lesser role may receive the email that this node sends. Any key can have that effect: even the sender
+    /// address receives bounces.
+    pub fn is_mail_exposed(&self) -> bool {
+        self.knows(Exposure::COLLECTION)
+            && self.applied_section(&SectionName::Mail).is_some()
+            && self.value(Exposure::COLLECTION, Exposure::MAIL_SETTINGS).is_some()
+    }
+
     /// What a lesser role could have chosen for a user; `None` if there is nothing.
     pub fn exposure(&self, user: &str) -> Option<Exposure> {
         let mut record = self.stored_exposure(user)?;

@@ -24,6 +24,9 @@ pub(super) struct Dependencies {
     /// The ID of the API token with which the link was created.
     #[n(2)]
     api_token: Option<String>,
+    /// Set if the link is sent with mail settings that a lesser role has changed.
+    #[n(3)]
+    by_exposed_mail: Option<bool>,
 }
 
 impl Dependencies {
@@ -39,7 +42,13 @@ impl Dependencies {
                 role.0.raise(dot.replica, dot.seq);
             }
         }
-        Dependencies { cutoffs: letter.subjects().map(known), role: role.to_bytes().into(), api_token: None }
+        let by_exposed_mail = (letter.mailed_to.is_some() && view.is_mail_exposed()).then_some(true);
+        Dependencies {
+            cutoffs: letter.subjects().map(known),
+            role: role.to_bytes().into(),
+            api_token: None,
+            by_exposed_mail,
+        }
     }
 }
 
@@ -112,10 +121,17 @@ impl Letter {
         Ok(())
     }
 
+    /// Whether the mail settings were exposed when the link was created.
+    pub(super) fn is_by_exposed_mail(&self) -> bool {
+        self.dependencies.as_ref().is_some_and(|recorded| recorded.by_exposed_mail == Some(true))
+    }
+
     /// Who could have used the link.
     pub(super) fn channel(&self, view: &View) -> Channel {
         let is_exposed = |address| view.exposure(&self.user).is_some_and(|record| record.addresses.contains(address));
         match (&self.mailed_to, self.api_token(), &self.maker) {
+            // The current settings count too, because an older build records nothing in its links.
+            (Some(_), ..) if self.is_by_exposed_mail() || view.is_mail_exposed() => Channel::Lesser,
             (Some(address), ..) if is_exposed(address) => Channel::ExposedMailbox,
             (Some(_), ..) | (None, None, Maker::Operator) => Channel::Trusted,
             (None, Some(id), _) => Channel::of_token(view, id),

@@ -109,6 +109,7 @@ impl Decision for MakeEnrolmentLink {
         let link = sealed::hide_value(on, LABEL, &letter).map(|value| Link {
             address: format!("{}/ui/enroll/{}", view.config.issuer.trim_end_matches('/'), *value).into(),
             expires: letter.expires(),
+            needs_trusted_mail: true,
         });
         Ok((link, Vec::new()))
     }

@@ -30,6 +30,8 @@ pub struct Message {
     pub date: Wall,
     /// A random number that makes the `Message-ID` unique.
     pub id: [u8; 16],
+    /// Whether the message contains a link that must not be sent with exposed mail settings.
+    pub needs_trusted_mail: bool,
 }
 
 /// From whom mails are.

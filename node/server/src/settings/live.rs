@@ -17,6 +17,9 @@ use crate::runtime::handle::Handle;
 use crate::runtime::ports::{BlockingPool, Connector, Directory, Mail, Pending, Ports, Relay, Unsent};
 use crate::setup::branding::{Branding, Logo};
 
+const EXPOSED_WHILE_QUEUED: &str =
+    "a restricted API token changed the mail settings while this link was queued: create a new link";
+
 /// A client for a section; `Ok(None)` if the node's own port serves it.
 type Client<T> = Result<Option<Arc<T>>, String>;
 
@@ -161,7 +164,12 @@ impl Mail for Redirected<dyn Mail> {
     }
 
     fn send(&self, message: Arc<Message>) -> Pending<Result<String, Unsent>> {
-        match self.settings.cluster_relay(&self.settings.handle.view()) {
+        let view = self.settings.handle.view();
+        let relay = match message.needs_trusted_mail && view.is_mail_exposed() {
+            true => Err(EXPOSED_WHILE_QUEUED.to_owned()),
+            false => self.settings.cluster_relay(&view),
+        };
+        match relay {
             Ok(Some(relay)) => relay.send(message),
             Ok(None) => self.own.send(message),
             Err(problem) => Box::pin(std::future::ready(Err(Unsent { is_final: true, problem }))),

@@ -124,7 +124,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
     .into_response()
 }
 
-/// One warning for each user whose role is withheld.
+/// Warnings about roles that are not in effect.
 fn role_warnings(view: &View) -> Vec<Condition> {
     let groups = [view.admin_group(), view.helper_group()];
     let users: BTreeSet<&str> =
@@ -133,7 +133,13 @@ fn role_warnings(view: &View) -> Vec<Condition> {
         name: "role_withheld".into(),
         detail: format!("exposed credentials withhold the role of {user}: run `symbolon user reset` on a node"),
     };
-    users.into_iter().filter(|user| view.has_withheld_role(user)).map(describe).collect()
+    let mut warnings = Vec::from_iter(users.into_iter().filter(|user| view.has_withheld_role(user)).map(describe));
+    if !warnings.is_empty() && view.is_mail_exposed() {
+        let detail = "a restricted API token changed the mail settings, so emailed links set exposed credentials: \
+                      run `symbolon settings remove mail`, and enter the settings again";
+        warnings.push(Condition { name: "mail_exposed".into(), detail: detail.into() });
+    }
+    warnings
 }
 
 async fn seed(

@@ -50,6 +50,7 @@ pub(in crate::http) enum About<'a> {
 pub(in crate::http) struct WayIn<'a> {
     pub(in crate::http) link: &'a str,
     pub(in crate::http) until: Wall,
+    needs_trusted_mail: bool,
 }
 
 /// The content of a mail. Many mail programs ignore style sheets, so its HTML has inline styles.
@@ -68,7 +69,7 @@ struct MailContent<'a> {
 
 impl<'a> From<&'a Link> for WayIn<'a> {
     fn from(link: &'a Link) -> WayIn<'a> {
-        WayIn { link: &link.address, until: link.expires }
+        WayIn { link: &link.address, until: link.expires, needs_trusted_mail: link.needs_trusted_mail }
     }
 }
 
@@ -146,7 +147,13 @@ impl App {
         let text = said.plain(&view.config.issuer);
         let (subject, html) = (said.subject.plain(), said.render().expect("a string takes all text"));
         let (place, date, id) = (site.name.clone(), self.now(), *self.crypto.bytes::<16>());
-        Message { to: email, place, subject, text, html, date, id }
+        let needs_trusted_mail = match about {
+            About::Invitation(way) | About::Reset(way) | About::Forgotten(way) | About::ConfirmEmail(way) => {
+                way.needs_trusted_mail
+            }
+            About::EmailChanged(_) | About::Test => false,
+        };
+        Message { to: email, place, subject, text, html, date, id, needs_trusted_mail }
     }
 
     fn say<'a>(&self, site: &'a Site, name: &str, user: &str, zone: &Zone, about: &About<'a>) -> MailContent<'a> {
