@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use symbolon_core::admin::apply::{self, ApplySteps, Object, Run};
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Context, Known};
+use symbolon_core::ask::{Actor, Context, Known, UserDenial};
 use symbolon_core::config::{Config, Policies, TwoFactorScope, Upstream};
 use symbolon_core::login::*;
 use symbolon_core::state::{ObjectKind, SectionName, SettingValue, TokenGrant, TokenRole};
@@ -222,6 +222,8 @@ fn account_with_a_withheld_role_is_protected_but_cannot_act() {
     let edit = EditUser { name: "eva".into(), profile: json!({}), password: Some(Password::Hash("hash".into())) };
     assert!(cluster.ask(0, OnBehalfOf(token.clone(), edit)).is_err());
     assert!(cluster.ask(0, OnBehalfOf(token, set_address())).is_err());
+    let own = cluster.ask(0, OnBehalfOf(Actor::User("eva".into()), by_hand(ADMINS)));
+    assert_eq!(own, Err(UserDenial::RoleWithheld.into()));
     let view = &cluster.nodes[0].view;
     assert!(!view.may_let_in("hal", "eva") && !view.may_let_in("eva", "hal"));
 }

@@ -660,3 +660,28 @@ async fn a_group_shows_the_apps_that_it_opens() {
     );
     assert!(!html(&alice.get("/ui/apps/grafana/access").await.expect(200)).contains("have a role in this app"));
 }
+
+#[tokio::test]
+async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
+    let world = World::of(directory(), &[PLACE[0], PLACE[1], ("SYMBOLON_USERS__HELPER_GROUP", "staff")]).await;
+    world.login("alice", "alice123").await.expect(200);
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    world.login("bob", "alice123").await.expect(200);
+    let made = world.json("POST", "/api/admin/users/eva/invitation", None).await.expect(201).json();
+    let mut eva = Browser::new(&world);
+    eva.get(made["link"].as_str().expect("a link").trim_start_matches(ISSUER)).await;
+    eva.post("/ui/link", &[("password", "quiet maple harbor lantern")]).await;
+    world.login("alice", "alice123").await.expect(200);
+    let mut alice = administrator(&world).await;
+    for (path, field) in [("/ui/people/eva/groups", ("join", "staff")), ("/ui/groups/staff/people", ("add", "eva"))] {
+        assert_eq!(alice.post(path, &[field]).await.expect(303).header("location"), "/ui/people/eva/help-desk");
+    }
+    for path in ["/ui/people/eva/help-desk", "/ui/people/eva/administrator", "/ui/people/eva"] {
+        let page = html(&alice.get(path).await.expect(200));
+        assert!(page.split_once("could have chosen").is_some_and(|(_, rest)| rest.contains("/eva/link")), "{page}");
+    }
+    assert_eq!(user(&world, "eva").await["groups"], json!([]));
+    alice.post("/ui/people/eva/help-desk", &[]).await.expect(303);
+    assert_eq!(user(&world, "eva").await["groups"], json!(["staff"]));
+    assert!(user(&world, "eva").await["role_withheld"].is_null());
+}

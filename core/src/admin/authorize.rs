@@ -77,6 +77,7 @@ fn check_user(state: &View, user: &str, needed: &[Permission]) -> Result<(), Ref
     };
     match state.is_admin(user) || state.is_helper(user) && needed.iter().all(is_for_help_desk) {
         true => Ok(()),
+        false if state.has_withheld_role(user) => Err(UserDenial::RoleWithheld.into()),
         false => Err(UserDenial::Role.into()),
     }
 }

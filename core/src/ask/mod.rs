@@ -166,6 +166,12 @@ pub enum UserDenial {
          sign in again, or use an API token"
     )]
     NotRecent,
+    /// The user belongs to a role group, but has exposed credentials.
+    #[error(
+        "this user's role is withheld because the help desk or a restricted API token could have chosen their \
+         credentials: run `symbolon user reset` on a node's host, and use the link that it prints"
+    )]
+    RoleWithheld,
 }
 
 impl From<NameFault> for Refusal {

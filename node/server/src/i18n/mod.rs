@@ -290,7 +290,7 @@ texts! {
     }
     person: Person {
         active, disabled, never_in, edit, new_link, new_password, sessions, no_sessions, apps, no_apps, app, since, end_sessions, groups,
-        no_groups, role_withheld, exposed, leave(group), join, add, about(name),
+        no_groups, role_withheld, own_role_withheld(link), exposed, leave(group), join, add, about(name),
         user_name, email, unconfirmed, phone, signs_in_with, password_changed, imported_hash, changed, sub, cannot_get_in, see_why, lost, lost_lead,
         reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
         confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
@@ -329,6 +329,7 @@ texts! {
         invite_lead, disable(name), nothing_lost, disable_now, enable(name), enable_lead, enable_now, delete(name),
         delete_lead, delete_name(user), delete_now, sessions(name), sessions_end, sessions_now, factors(name),
         factors_lead, factors_end, factors_now, administrator(name), administrator_lead, administrator_now,
+        helper(name), helper_lead, helper_now,
         dismiss(name), dismiss_lead, dismiss_now
     }
     cluster: Cluster {

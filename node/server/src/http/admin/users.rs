@@ -10,7 +10,7 @@ use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserRe
 use symbolon_core::admin::{
     AddUser, DeleteUser, EditUser, Editable, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
 };
-use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
+use symbolon_core::ask::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::login::foreign_hash;
 use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, Weakness};
 use symbolon_core::state::name::new_login_name;
@@ -36,7 +36,15 @@ const READ_ONLY: ReadOnly = ReadOnly {
         ("disabled", Some("/api/admin/users/{name}/disabled")),
         ("current_username", Some("/api/admin/users/{name}/name")),
     ],
-    status: &["has_password", "imported_password_hash", "has_second_factor", "passkeys", "aliases", "current_groups"],
+    status: &[
+        "has_password",
+        "imported_password_hash",
+        "has_second_factor",
+        "passkeys",
+        "aliases",
+        "current_groups",
+        "role_withheld",
+    ],
     copy_marker: Some("sub"),
 };
 
@@ -100,6 +108,7 @@ pub(super) fn render(view: &View, name: &str) -> Option<UserResponse> {
         passkeys: view.passkeys(name).len(),
         current_groups: Some(current_groups).filter(|current| *current != groups),
         groups,
+        role_withheld: view.has_withheld_role(name).then(|| UserDenial::RoleWithheld.to_string()),
         profile: fields_of(user.profile),
     })
 }

@@ -195,9 +195,8 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
             return Ok(again(&GroupPage { typed, problem, ..page }));
         }
     };
-    let is_there = console.view().user(&user).is_some();
-    if is_there && name == console.view().admin_group() {
-        return Ok(go(&console.app.site().at(&question_of(&user, belongs))));
+    if let Some(question) = view.user(&user).and_then(|_| question_of(&view, &user, &name, belongs)) {
+        return Ok(go(&console.app.site().at(&question)));
     }
     if belongs {
         console.must_be_fresh_to_add_to(&name)?;

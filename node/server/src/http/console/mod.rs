@@ -175,6 +175,7 @@ impl Reader {
         self.app.note_refusal(&user, "administer", self.path.clone(), "not an administrator");
         let (text, first) = (&self.app.text, self.app.site().at("/ui/"));
         let lead = match self.is_helper() {
+            _ if self.view().has_withheld_role(&self.session.user) => text.person.own_role_withheld(first),
             true => text.helping.not_yours_lead(first),
             false => text.console.not_yours_lead(first),
         };

@@ -54,7 +54,9 @@ impl From<Refusal> for ApiError {
             Refusal::Exists { .. } => ApiError::new(409, "exists", message),
             Refusal::Protected { .. } => ApiError::new(409, "protected", message),
             Refusal::Forbidden(_) => ApiError::new(403, "insufficient_permission", message),
-            Refusal::Denied(UserDenial::Role) => ApiError::new(403, "not_an_admin", message),
+            Refusal::Denied(UserDenial::Role | UserDenial::RoleWithheld) => {
+                ApiError::new(403, "not_an_admin", message)
+            }
             Refusal::Denied(UserDenial::SessionEnded | UserDenial::NotRecent) => {
                 ApiError::new(403, "sign_in_again", message)
             }

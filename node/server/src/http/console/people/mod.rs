@@ -78,9 +78,26 @@ fn below(name: &str) -> String {
     format!("/ui/people/{}", in_address(name))
 }
 
-/// The URL of the page that confirms granting or revoking a person's administrator rights.
-pub(super) fn question_of(name: &str, administers: bool) -> String {
-    format!("{}/{}", below(name), if administers { "administrator" } else { "dismiss" })
+/// The URL of the page that confirms a change of membership, if it appoints or dismisses an administrator, or gives a
+/// role to exposed credentials.
+pub(super) fn question_of(view: &View, name: &str, group: &str, belongs: bool) -> Option<String> {
+    let act = match (group == view.admin_group(), belongs) {
+        (true, true) => "administrator",
+        (true, false) => "dismiss",
+        (false, true) if !group.is_empty() && view.confers_role(group) && view.withholds_role(name, group) => {
+            "help-desk"
+        }
+        (false, _) => return None,
+    };
+    Some(format!("{}/{act}", below(name)))
+}
+
+/// The URLs and labels of the pages that replace a user's exposed credentials.
+fn resets<'a>(console: &'a Console, view: &View, name: &str) -> Vec<(String, Words<'a>)> {
+    let (text, exposure) = (&console.app.text.person, view.exposure(name).unwrap_or_default());
+    let at = |page: &str| console.app.site().at(&format!("{}/{page}", below(name)));
+    let password = (exposure.password && !is_in_directory(view, name)).then(|| (at("link"), text.new_password()));
+    password.into_iter().chain(exposure.factors.then(|| (at("factors"), text.reset_factors()))).collect()
 }
 
 /// Encodes a text for the path or the query string of a URL.

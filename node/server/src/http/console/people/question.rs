@@ -9,7 +9,7 @@ use symbolon_core::state::View;
 use super::super::Console;
 use super::super::frame::Here;
 use super::super::question::QuestionPage;
-use super::{below, called, nobody, page_of};
+use super::{below, called, nobody, page_of, resets};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, Named, Wait};
 use crate::i18n::Words;
@@ -23,18 +23,20 @@ enum Act {
     EndSessions,
     ResetFactors,
     MakeAdministrator,
+    MakeHelper,
     /// Removes the person from the administrators' group.
     Dismiss,
 }
 
 /// The actions, by the last segment of their URL.
-const ACTS: [(&str, Act); 7] = [
+const ACTS: [(&str, Act); 8] = [
     ("disable", Act::Disable),
     ("enable", Act::Enable),
     ("delete", Act::Delete),
     ("sessions", Act::EndSessions),
     ("factors", Act::ResetFactors),
     ("administrator", Act::MakeAdministrator),
+    ("help-desk", Act::MakeHelper),
     ("dismiss", Act::Dismiss),
 ];
 
@@ -47,7 +49,7 @@ impl Act {
     fn judge(self, console: &Console, user: &str) -> Result<(), Response> {
         let view = console.view();
         match self {
-            Act::MakeAdministrator | Act::ResetFactors => console.must_be_fresh(),
+            Act::MakeAdministrator | Act::MakeHelper | Act::ResetFactors => console.must_be_fresh(),
             Act::Enable if view.has_role(user) => console.must_be_fresh(),
             Act::Disable | Act::Enable | Act::Delete | Act::EndSessions | Act::Dismiss => Ok(()),
         }
@@ -77,8 +79,14 @@ impl Act {
             Act::MakeAdministrator => {
                 (text.administrator(name), vec![text.administrator_lead()], text.undone(), text.administrator_now())
             }
+            Act::MakeHelper => (text.helper(name), vec![text.helper_lead()], text.undone(), text.helper_now()),
             Act::Dismiss => (text.dismiss(name), vec![text.dismiss_lead()], text.undone(), text.dismiss_now()),
         }
+    }
+
+    /// The role group whose members the action changes, if it changes a membership.
+    fn group(self, view: &View) -> &str {
+        if self == Act::MakeHelper { view.helper_group() } else { view.admin_group() }
     }
 
     /// Whether the action would end an administrator's access.
@@ -103,8 +111,9 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
     if matches!(act, Act::Disable | Act::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
     }
-    if act == Act::MakeAdministrator && view.withholds_role(user, view.admin_group()) {
-        points.insert(0, console.app.text.person.exposed());
+    if matches!(act, Act::MakeAdministrator | Act::MakeHelper) && view.withholds_role(user, act.group(&view)) {
+        let links = resets(console, &view, user).into_iter().map(|(page, label)| Words::link(&page, &label.plain()));
+        points.insert(0, Words::joined([console.app.text.person.exposed()].into_iter().chain(links), "<br>"));
     }
     if act.shuts_out() && is_last_administrator(console, &view, user) {
         points.insert(0, console.app.text.person_questions.last_administrator());
@@ -139,8 +148,8 @@ pub(super) async fn carry_out(
     act.judge(&console, &name)?;
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let (wait, user) = (Wait::chosen(form.get("wait")).or_soon(), name.clone());
-    let administers = |belongs| {
-        let group = console.view().admin_group().to_owned();
+    let membership = |belongs| {
+        let group = act.group(&console.view()).to_owned();
         SetMembership { user: name.clone(), group, belongs }
     };
     let done = match act {
@@ -149,8 +158,8 @@ pub(super) async fn carry_out(
         Act::Delete => console.change(DeleteUser { name: user }, &wait).await,
         Act::EndSessions => console.change(EndSessions { user }, &wait).await,
         Act::ResetFactors => console.change(ResetFactors { name: user }, &wait).await,
-        Act::MakeAdministrator => console.change(administers(true), &wait).await,
-        Act::Dismiss => console.change(administers(false), &wait).await,
+        Act::MakeAdministrator | Act::MakeHelper => console.change(membership(true), &wait).await,
+        Act::Dismiss => console.change(membership(false), &wait).await,
     };
     if act == Act::EndSessions && done.is_ok() {
         console.app.tell_all_apps(&name);

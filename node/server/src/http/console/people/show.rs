@@ -14,7 +14,7 @@ use super::super::apps::UsableApps;
 use super::super::claims::{self, ClaimList};
 use super::super::frame::{Frame, Here};
 use super::list::PROPOSED_GROUPS;
-use super::{below, called, help, is_in_directory, nobody, page_of, question_of, ways_in, why};
+use super::{below, called, help, is_in_directory, nobody, page_of, question_of, resets, ways_in, why};
 use crate::http::account::app_passwords::{self, ShownAppPassword};
 use crate::http::account::{ShownApp, ShownSession, apps, shown_session};
 use crate::http::edit_form::{self, Edit};
@@ -48,6 +48,7 @@ struct PersonPage<'a> {
     /// Whether a lesser role could have chosen a credential that no administrator has accepted.
     is_exposed: bool,
     has_withheld_role: bool,
+    resets: Vec<(String, Words<'a>)>,
     last_sign_in: Option<Words<'a>>,
     password_changed: Option<Words<'a>>,
     /// The algorithm of an imported password hash.
@@ -101,6 +102,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
         is_exposed: view.withholds_role(login_name, view.admin_group()),
         has_withheld_role: view.has_withheld_role(login_name),
+        resets: resets(console, view, login_name),
         last_sign_in: view.last_sign_in(login_name).map(|at| frame.time(at)),
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
         imported_hash: foreign_hash::scheme_of(view, login_name).map(|scheme| scheme.name()),
@@ -162,8 +164,8 @@ pub(super) async fn change_groups(
     };
     let known = if belongs { called_so(&console.view(), group) } else { None };
     let group = known.as_deref().unwrap_or(group);
-    if group == console.view().admin_group() {
-        return Ok(go(&console.app.site().at(&question_of(&name, belongs))));
+    if let Some(question) = question_of(&console.view(), &name, group, belongs) {
+        return Ok(go(&console.app.site().at(&question)));
     }
     if belongs {
         console.must_be_fresh_to_add_to(group)?;
