@@ -119,3 +119,44 @@ fn change_of_the_administrator_group_survives_concurrent_changes_of_the_help_des
     assert!(cluster.nodes.iter().all(|node| node.view.admin_group() == "owners"));
     assert_eq!((helpers(&cluster), cluster.alarms(0)), (vec!["two"; 2], vec!["role_groups"]));
 }
+
+#[test]
+fn emptied_option_raises_an_alarm_until_the_help_desk_is_disabled_or_confirmed() {
+    for group in ["", "helpdesk"] {
+        let mut cluster = pair();
+        for _restart in 0..2 {
+            configure(&mut cluster, 1, |config| config.helper_group.clear());
+            assert_eq!((helpers(&cluster), cluster.alarms(1)), (vec!["helpdesk"; 2], vec!["role_groups"]));
+        }
+        cluster.ask(0, SetRoleGroups { admin_group: None, helper_group: Some(group.into()) }).expect("it is valid");
+        cluster.run_ms(20_000);
+        assert_eq!((helpers(&cluster), cluster.alarms(1)), (vec![group; 2], vec![]));
+    }
+}
+
+#[test]
+fn administrator_group_that_is_deleted_or_emptied_concurrently_is_reported() {
+    for is_deleted in [false, true] {
+        let mut cluster = pair();
+        let choose = |group: &str| SetRoleGroups { admin_group: Some(group.into()), helper_group: None };
+        let membership = |belongs| SetMembership { user: USER.into(), group: "owners".into(), belongs };
+        let reports = |cluster: &Cluster| {
+            (cluster.alarms(0).contains(&"role_groups"), cluster.nodes[0].view.is_chosen_admin_group_vacant())
+        };
+        cluster.ask(0, EditGroup { name: "owners".into(), fields: json!({}) }).expect("a new group");
+        cluster.ask(0, membership(true)).expect("a user");
+        cluster.run_ms(2_000);
+        cluster.split(0, 1, true);
+        cluster.ask(0, choose("owners")).expect("it has a member");
+        match is_deleted {
+            true => cluster.ask(1, DeleteGroup { name: "owners".into() }).expect("an ordinary group"),
+            false => cluster.ask(1, membership(false)).expect("a user"),
+        }
+        cluster.split(0, 1, false);
+        cluster.run_ms(60_000);
+        assert_eq!(reports(&cluster), (is_deleted, !is_deleted));
+        cluster.ask(0, choose("admins")).expect("it has a member");
+        cluster.run_ms(2_000);
+        assert_eq!(reports(&cluster), (false, false));
+    }
+}

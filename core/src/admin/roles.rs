@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
-use crate::state::{Capability, Group, Membership, RoleGroups, View};
+use crate::state::{Capability, Group, RoleGroups, View};
 
 /// Sets the groups that confer roles on all nodes. An omitted group keeps the value that this node applies.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl Decision for SetRoleGroups {
             key != [state.admin_group(), state.helper_group()][role]
                 || state.stored_role_groups().any(|stored| stored.keys()[role] != key)
         };
-        if state.stored_role_groups().next().is_some() && !differs(0) && !differs(1) {
+        if state.role_revision(0).is_some() && !differs(0) && !differs(1) {
             return Ok(((), Vec::new()));
         }
         let nodes = Vec::from_iter(state.members_without(Capability::ROLE_GROUPS)).join(", ");
@@ -53,7 +53,12 @@ impl Decision for SetRoleGroups {
         check(state, admin, helper)?;
         let next = |role| state.role_revision(role).unwrap_or_default().saturating_add(u32::from(differs(role)));
         let revisions = Some([0, 1].map(next));
-        let groups = RoleGroups { admin_group: admin.to_owned(), helper_group: helper.to_owned(), revisions };
+        let groups = RoleGroups {
+            admin_group: admin.to_owned(),
+            helper_group: helper.to_owned(),
+            revisions,
+            is_helper_from_option: false,
+        };
         Ok(((), vec![Change::put(RoleGroups::ID, &groups)?]))
     }
 }
@@ -64,13 +69,7 @@ fn check(state: &View, admin: &str, helper: &str) -> Result<(), Refusal> {
     if let Some(group) = [admin, helper].into_iter().find(is_missing) {
         return Err(Refusal::not_found("group", group));
     }
-    let administers = |(user, _): (&str, &str)| {
-        state.is_member(user, admin)
-            && !state.withholds_role(user, admin)
-            && state.user(user).is_some_and(|user| !user.is_disabled)
-    };
-    if admin != state.admin_group() && !state.memberships_in(&[admin]).filter_map(Membership::parse).any(administers)
-    {
+    if admin != state.admin_group() && !state.has_acting_member(admin) {
         let problem = "no member of this group could act as an administrator: add an enabled user first";
         return Err(Refusal::invalid("admin_group", problem));
     }

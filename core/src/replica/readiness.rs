@@ -28,6 +28,10 @@ const ROLES_DISAGREE: &str = "the nodes disagree about the administrator or help
     `symbolon group roles` on a node's host";
 const ROLES_UNSUPPORTED: &str = "a node runs a version that applies its own users.admin_group and \
     users.helper_group instead of the cluster's role groups: upgrade it";
+const ROLE_OPTION_EMPTIED: &str = "this node's users.helper_group is now empty, but the cluster keeps its help \
+    desk group: disable or confirm it with `symbolon group roles --helper-group`";
+const ROLE_GROUP_DELETED: &str = "the administrator group was deleted, so no user is an administrator: choose \
+    another one with `symbolon group roles --admin-group` on a node's host";
 const ROLE_OPTION_IGNORED: &str = "this node's users.admin_group or users.helper_group differs from the cluster's \
     role groups and is ignored: remove the option, or change the groups with \
     `symbolon group roles`";
@@ -144,6 +148,8 @@ impl Against {
             (self.role_groups == Some(RoleGroupConflict::Disagreement), "role_groups", ROLES_DISAGREE),
             (self.role_groups == Some(RoleGroupConflict::OlderMember), "role_groups", ROLES_UNSUPPORTED),
             (self.role_groups == Some(RoleGroupConflict::IgnoredOption), "role_groups", ROLE_OPTION_IGNORED),
+            (self.role_groups == Some(RoleGroupConflict::EmptiedOption), "role_groups", ROLE_OPTION_EMPTIED),
+            (self.role_groups == Some(RoleGroupConflict::DeletedGroup), "role_groups", ROLE_GROUP_DELETED),
         ];
         all.into_iter().filter(|(holds, _, _)| *holds).map(|(_, name, words)| (name, words.to_owned())).collect()
     }

@@ -7,7 +7,7 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Capability, Collection, Member, NodeRecord, Sub, View};
+use super::{Capability, Collection, Group, Member, Membership, NodeRecord, Sub, View};
 use crate::crdt::Cell;
 use crate::fault::Invalid;
 
@@ -28,6 +28,10 @@ pub struct RoleGroups {
     /// which never undoes a change.
     #[n(2)]
     pub revisions: Option<[u32; 2]>,
+    /// Only in a node's announcement: whether its own option has ever named this help desk group. This distinguishes
+    /// an emptied option from the default of a node that joined.
+    #[cbor(skip)]
+    pub is_helper_from_option: bool,
 }
 
 /// Why the role groups need an operator's attention.
@@ -39,6 +43,10 @@ pub(crate) enum RoleGroupConflict {
     OlderMember,
     /// This node's options name other groups than the cluster's.
     IgnoredOption,
+    /// This node's option no longer names a help desk group, but the cluster still has one.
+    EmptiedOption,
+    /// The chosen administrator group was deleted concurrently.
+    DeletedGroup,
 }
 
 impl RoleGroups {
@@ -139,19 +147,47 @@ impl View {
             && !self.nodes.get(&self.identity.node).is_some_and(|own| is_established(own))
             && (awaits_record || self.ids(Sub::COLLECTION, "").next().is_none());
         let [admin_group, helper_group] = self.role_keys().map(str::to_owned);
-        let groups = RoleGroups { admin_group, helper_group, revisions: None };
+        let is_helper_from_option = self.has_configured_helper_group(&helper_group);
+        let groups = RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option };
         (self.supports(Capability::ROLE_GROUPS) && !is_new && groups.check().is_ok()).then_some(groups)
+    }
+
+    /// Whether this node's option names this help desk group, or did so before.
+    fn has_configured_helper_group(&self, group: &str) -> bool {
+        let own = || self.nodes.get(&self.identity.node)?.role_groups.as_ref();
+        let named_it = |own: &RoleGroups| own.is_helper_from_option && own.helper_group == group;
+        !group.is_empty() && (self.config.helper_group == group || own().is_some_and(named_it))
+    }
+
+    /// Whether a member of this group could act in its role. This reads all memberships.
+    pub(crate) fn has_acting_member(&self, group: &str) -> bool {
+        self.memberships_in(&[group]).filter_map(Membership::parse).any(|(user, _)| {
+            self.is_member(user, group)
+                && !self.withholds_role(user, group)
+                && self.user(user).is_some_and(|user| !user.is_disabled)
+        })
+    }
+
+    /// Whether the chosen administrator group exists, but has no member who can act. This reads all memberships.
+    pub fn is_chosen_admin_group_vacant(&self) -> bool {
+        let group = self.admin_group();
+        self.role_revision(0).is_some() && self.get::<Group>(group).is_some() && !self.has_acting_member(group)
     }
 
     /// The agreed groups, if this node would return to other ones should the agreement end.
     pub(crate) fn role_groups_to_store(&self) -> Option<RoleGroups> {
         let is_due = self.stored_role_groups().next().is_none() && self.role_keys() != self.configured_role_keys();
-        is_due.then(|| self.role_groups_to_announce())?
+        let groups = is_due.then(|| self.role_groups_to_announce())??;
+        Some(RoleGroups { is_helper_from_option: false, ..groups })
     }
 
     pub(crate) fn role_group_conflict(&self) -> Option<RoleGroupConflict> {
         let (keys, [admin, helper]) = (self.role_keys(), self.configured_role_keys());
         let is_stored = self.stored_role_groups().next().is_some();
+        let is_chosen = is_stored && self.role_revision(0).is_some();
+        if is_chosen && self.get::<Group>(keys[0]).is_none() {
+            return Some(RoleGroupConflict::DeletedGroup);
+        }
         let disagrees = match is_stored {
             true => self.stored_role_groups().any(|other| other.keys() != keys),
             false => self.established_peers().filter_map(announced).any(|other| other != keys),
@@ -161,6 +197,9 @@ impl View {
         }
         if is_stored && self.established_peers().any(|peer| !peer.capabilities.contains(&Capability::ROLE_GROUPS)) {
             return Some(RoleGroupConflict::OlderMember);
+        }
+        if !is_chosen && helper.is_empty() && self.has_configured_helper_group(keys[1]) {
+            return Some(RoleGroupConflict::EmptiedOption);
         }
         // A node that joins has the default options, which express no intent.
         let is_ignored = ![keys[0], DEFAULT_ADMIN_GROUP].contains(&admin) || ![keys[1], ""].contains(&helper);

@@ -128,7 +128,11 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     }
     write_local_sections(e, local_sections)?;
     if let Some(groups) = role_groups {
-        e.u8(73)?.array(2)?.str(&groups.admin_group)?.str(&groups.helper_group)?;
+        e.u8(73)?
+            .array(3)?
+            .str(&groups.admin_group)?
+            .str(&groups.helper_group)?
+            .bool(groups.is_helper_from_option)?;
     }
     if ldap_url.is_empty() { Ok(()) } else { e.u8(78)?.str(ldap_url)?.ok() }
 }
@@ -141,9 +145,10 @@ fn write_numbers(e: &mut Enc<'_>, key: u8, mut numbers: impl ExactSizeIterator<I
 }
 
 fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
-    tuple(d, 2)?;
+    tuple(d, 3)?;
     let admin_group = text(d, MAX_ID_BYTES)?.to_owned();
-    Ok(RoleGroups { admin_group, helper_group: text(d, MAX_ID_BYTES)?.to_owned(), revisions: None })
+    let helper_group = text(d, MAX_ID_BYTES)?.to_owned();
+    Ok(RoleGroups { admin_group, helper_group, revisions: None, is_helper_from_option: d.bool()? })
 }
 
 fn write_local_sections(e: &mut Enc<'_>, sections: &BTreeMap<String, u32>) -> Step {

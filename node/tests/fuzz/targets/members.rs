@@ -162,7 +162,12 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
         of(&AppliedMark {}),
         of(&Exposure::default()),
-        of(&RoleGroups { admin_group: "admins".into(), helper_group: "crew".into(), revisions: Some([1, 0]) }),
+        of(&RoleGroups {
+            admin_group: "admins".into(),
+            helper_group: "crew".into(),
+            revisions: Some([1, 0]),
+            is_helper_from_option: false,
+        }),
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
         of(&UserInvitation {

@@ -44,7 +44,8 @@ pub(super) fn routes() -> Routes {
 
 async fn show_roles(State(app): State<Arc<App>>, _: Admin) -> Response {
     let view = app.handle.view();
-    let [admin_group, helper_group] = [view.admin_group(), view.helper_group()].map(|key| Some(key.to_owned()));
+    let [admin_group, helper_group] =
+        [view.admin_group(), view.helper_group()].map(|key| Some(view.group_name(key).to_owned()));
     tagged(&view, &Editable::RoleGroups, RoleGroupNames { admin_group, helper_group })
 }
 

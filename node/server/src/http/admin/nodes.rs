@@ -139,6 +139,11 @@ fn role_warnings(view: &View) -> Vec<Condition> {
                       run `symbolon settings remove mail`, and enter the settings again";
         warnings.push(Condition { name: "mail_exposed".into(), detail: detail.into() });
     }
+    if view.is_chosen_admin_group_vacant() {
+        let detail = "no member of the administrator group can act as an administrator: run \
+                      `symbolon group add-member` on a node's host";
+        warnings.push(Condition { name: "no_administrator".into(), detail: detail.into() });
+    }
     warnings
 }
 
