@@ -333,3 +333,16 @@ fn the_directory_says_whether_the_account_of_a_user_has_ended() {
     assert!(!play.decide(&HasEnded { user: "eva".into() }));
     assert_eq!(play.asked.len(), asked, "her password is here");
 }
+
+#[test]
+fn directory_group_that_becomes_a_role_group_keeps_its_members_but_gains_none() {
+    let mut play = Play::new();
+    play.says = ada_in(&["ops"]);
+    play.log_in("ada", "hers").expect("the directory knows her");
+    Arc::make_mut(&mut play.world.view.config).admin_group = "ops".into();
+    for (group, is_admin) in [("ops", true), ("ops", true), ("wiki", false), ("ops", false)] {
+        play.says = ada_in(&[group]);
+        play.log_in("ada", "hers").expect("the directory knows her");
+        assert_eq!(play.world.view.is_admin("ada"), is_admin);
+    }
+}

@@ -306,6 +306,9 @@ impl<'a> Account<'a> {
     /// Whether the answer names a group. The HBAC group does not show that memberships are readable.
     fn has_groups(&self, who: &Vouched) -> bool {
         who.groups(self.state, self.directory).iter().any(|group| Some(group.as_str()) != self.hbac_group())
+            || !who
+                .own_groups(self.state, self.directory, |group| self.state.is_member(&self.user.name, group))
+                .is_empty()
     }
 
     fn hbac_group(&self) -> Option<&'a str> {

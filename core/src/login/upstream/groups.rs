@@ -26,7 +26,11 @@ impl Vouched {
         let belongs = |group: &str| state.is_member(user, group);
         let managed = upstream.groups.iter().map(|(_, group)| group).chain(&upstream.managed_groups);
         let mapped: BTreeSet<&str> = managed.map(|group| state.group_key(group)).collect();
-        let own = self.own_groups(state, upstream);
+        let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
+        let given = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
+        // A group that has become a role group keeps the members that the directory added before.
+        let is_kept = |group: &str| given.contains(group) && belongs(group) && !mapped.contains(group);
+        let own = self.own_groups(state, upstream, is_kept);
         let mut wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
         // Of several spellings of one new name, only the first becomes a group.
         let mut new = BTreeSet::new();
@@ -34,8 +38,6 @@ impl Vouched {
             state.get::<Group>(group).is_some() || state.confers_role(group) || new.insert(form(group))
         });
 
-        let account = UpstreamIdentity::id(upstream.account_issuer(), &self.subject);
-        let given = sub.map(|sub| state.groups_through(&account, user, sub)).unwrap_or_default();
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
         let is_new = |group: &str| !belongs(group) || mutants::on(Mutant::DirectoryTakesAll);
@@ -60,7 +62,7 @@ impl Vouched {
 
     /// The groups that this person would get at their first sign-in.
     pub(in crate::login) fn groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
-        self.own_groups(state, upstream).into_iter().chain(self.mapped_groups(state, upstream)).collect()
+        self.own_groups(state, upstream, |_| false).into_iter().chain(self.mapped_groups(state, upstream)).collect()
     }
 
     /// Whether this account is in one of the provider's allowed groups, if there are any.
@@ -80,8 +82,13 @@ impl Vouched {
     }
 
     /// The groups that have the same names here as in the directory. Case is ignored unless there is an exact match. Nobody becomes an
-    /// administrator or a helper just because a group elsewhere has the right name.
-    fn own_groups(&self, state: &View, upstream: &Upstream) -> BTreeSet<String> {
+    /// administrator or a helper just because a group elsewhere has the right name, so a role group is included only if `is_kept`.
+    pub(in crate::login) fn own_groups(
+        &self,
+        state: &View,
+        upstream: &Upstream,
+        is_kept: impl Fn(&str) -> bool,
+    ) -> BTreeSet<String> {
         if !is_directory(state, upstream) {
             return BTreeSet::new();
         }
@@ -93,7 +100,7 @@ impl Vouched {
             if is_small { small } else { namesake().unwrap_or(name).to_owned() }
         };
         let powers = [state.admin_group(), state.helper_group()].map(|group| group.to_lowercase());
-        let has_power = |name: &String| powers.contains(&name.to_lowercase());
+        let has_power = |name: &String| powers.contains(&name.to_lowercase()) && !is_kept(name);
         let is_usual = |name: &String| !has_power(name) && is_usable(state, name, Claimant::Directory);
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));
