@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use symbolon_core::admin::{SaveSettings, SectionUpdate};
-use symbolon_core::ask::{Attested, Context, Known, Outcome, Question, Refusal, Worked};
+use symbolon_core::admin::{RecheckOnBehalfOf, SaveSettings, SectionUpdate};
+use symbolon_core::ask::{Actor, Attested, Context, Known, Outcome, Question, Refusal, Worked};
 use symbolon_core::config::{Config, KERBEROS_REPLAY_TTL, MAX_KERBEROS_TOKEN_BYTES, MAX_PRINCIPAL_BYTES, Upstream};
 use symbolon_core::login::*;
 use symbolon_core::state::{Capability, SectionName, SectionSettings, SettingValue};
@@ -146,7 +146,14 @@ fn recheck_removes_the_hbac_group_while_it_defers_other_removals() {
     assert_eq!((plan.removals_deferred, plan.users.len()), (2, 2));
     for user in plan.users {
         let (name, answer) = (user.name.clone(), person(&user.subject, &[], &[]));
-        assert_eq!(cluster.ask(0, RecheckUser { user, answer }), Rechecked::Updated);
+        let by = |caller: &str| {
+            RecheckOnBehalfOf(
+                Actor::User(caller.into()).into(),
+                RecheckUser { user: user.clone(), answer: answer.clone() },
+            )
+        };
+        assert!(cluster.ask(0, by("zoe")).is_err(), "each step requires an administrator");
+        assert_eq!(cluster.ask(0, by(testkit::USER)), Ok(Rechecked::Updated));
         assert_eq!(Vec::from_iter(cluster.nodes[0].view.groups_of(&name)), ["it"]);
     }
 }

@@ -7,8 +7,8 @@ use super::api_tokens::{ApiTokenFault, active_access};
 use super::node_invitations::record_inviter;
 use super::recovery::{bootstrap_view, refuse_stale_no_op};
 use crate::ask::{Actor, Change, Context, Details, Outcome, Question, Refusal, UserDenial, Work};
-use crate::login::Session;
 use crate::login::exposure::Channel;
+use crate::login::{RecheckUser, Rechecked, Session};
 use crate::mutants::{self, Mutant};
 use crate::state::{
     CellId, Guard, Kind, Permission, Rejection, StatementKind, TokenDenial, TokenGrant, TokenRole, View, WriteKind,
@@ -28,6 +28,11 @@ pub enum Principal {
 /// changes. A node invitation that the request creates depends on that caller.
 #[derive(Debug)]
 pub struct OnBehalfOf<Q, P = Actor>(pub P, pub Q);
+
+/// One step of a directory recheck. The directory decides the changes, so the caller needs no grant for them, but must
+/// still be permitted to start a recheck.
+#[derive(Debug)]
+pub struct RecheckOnBehalfOf(pub Principal, pub RecheckUser);
 
 impl From<Actor> for Principal {
     fn from(actor: Actor) -> Principal {
@@ -180,5 +185,22 @@ where
             Outcome::Work(_) | Outcome::Missing(..) => authorize(&principal, on, &[]),
         };
         verdict.map_or_else(|refusal| Outcome::answer(Err(refusal)), |()| outcome)
+    }
+}
+
+impl Question for RecheckOnBehalfOf {
+    type Answer = Result<Rechecked, Refusal>;
+
+    const NAME: &'static str = RecheckUser::NAME;
+
+    fn subject(&self) -> String {
+        self.1.subject()
+    }
+
+    fn decide(&self, on: &Context<'_>) -> Outcome<Self::Answer> {
+        match self.0.require(on.state, on.now.wall, &[Permission::Change]) {
+            Ok(()) => self.1.decide(on).map(Ok),
+            Err(refusal) => Outcome::answer(Err(refusal)),
+        }
     }
 }

@@ -35,7 +35,7 @@ pub use api_tokens::{
     MAX_ACTIVE_TOKENS, MAX_INACTIVE_TOKENS, MAX_RECENTLY_EXPIRED_TOKENS, RevokeApiToken, TransferApiToken,
     api_token_id,
 };
-pub use authorize::{OnBehalfOf, Principal, authorize};
+pub use authorize::{OnBehalfOf, Principal, RecheckOnBehalfOf, authorize};
 pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 pub use conflicts::ResolveConflict;
 pub use factors::ResetFactors;

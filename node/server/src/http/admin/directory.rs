@@ -32,7 +32,7 @@ async fn recheck(
     uri: Uri,
     Json(body): Json<RecheckBody>,
 ) -> Result<axum::Json<Value>, ApiError> {
-    // The directory decides the changes, so the core does not authorize them. The body may have arrived late.
+    // The body may have arrived late, and the survey runs before the core authorizes the first change.
     admin.require(&app, uri.path(), &[Permission::Change])?;
     if app.handle.view().directory().is_none() {
         let why = "no directory is configured on this node: set directory.urls and directory.people";
@@ -42,7 +42,7 @@ async fn recheck(
     let (sender, result) = oneshot::channel();
     task::spawn(async move {
         let _permit = permit;
-        sender.send(app.recheck(admin.0, body.accept_missing).await).ok();
+        sender.send(app.recheck(admin.principal(), body.accept_missing).await).ok();
     });
     match tokio::time::timeout(WAIT, result).await {
         Ok(result) => Ok(to_json(result.ok().flatten().ok_or(LoginFault::NotReady)?)),

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_api::directory::RecheckResult;
+use symbolon_core::admin::{Principal, RecheckOnBehalfOf};
 use symbolon_core::ask::{Actor, Attested, Inquiry};
 use symbolon_core::login::{DirectoryUser, Recheck, RecheckUser, Rechecked};
 use symbolon_core::state::{Activity, MergedSection, SectionName};
@@ -103,7 +104,11 @@ impl Rechecks {
 
 impl App {
     /// Rechecks all directory users. `None` if this node has no directory, or is not ready.
-    pub(in crate::http) async fn recheck(self: &Arc<App>, actor: Actor, accepted: usize) -> Option<RecheckResult> {
+    pub(in crate::http) async fn recheck(
+        self: &Arc<App>,
+        caller: Principal,
+        accepted: usize,
+    ) -> Option<RecheckResult> {
         let _running = self.rechecks.running.lock().await;
         let (section, directory) = (self.directory_section(), self.settings.directory()?);
         if !self.handle.view().may(Activity::Issue(self.clock.now())) || self.handle.is_down() {
@@ -126,7 +131,7 @@ impl App {
         let plan = recheck.finish(accepted);
         (result.checked, result.missing, result.stopped) = (plan.checked, plan.missing, plan.is_stopped);
         result.removals_deferred = plan.removals_deferred;
-        if let Err(problem) = self.recheck_each(&*directory, &section, actor, plan.users, &mut result).await {
+        if let Err(problem) = self.recheck_each(&*directory, &section, caller, plan.users, &mut result).await {
             result.problem.get_or_insert(problem);
         }
         self.rechecks.record(&result);
@@ -155,7 +160,7 @@ impl App {
                 () = &mut changed => return,
                 () = tokio::time::sleep(pause) => {}
             }
-            self.recheck(Actor::Operator, 0).await;
+            self.recheck(Actor::Operator.into(), 0).await;
         }
     }
 
@@ -164,7 +169,7 @@ impl App {
         self: &Arc<App>,
         directory: &dyn Directory,
         section: &DirectorySection,
-        actor: Actor,
+        caller: Principal,
         users: Vec<DirectoryUser>,
         result: &mut RecheckResult,
     ) -> Result<(), String> {
@@ -185,8 +190,10 @@ impl App {
             if failures == MAX_FAILED_LOOKUPS {
                 break;
             }
-            let decided = self.ask(actor.clone(), RecheckUser { user, answer }, None).await;
-            match decided.map_err(|unavailable| unavailable.to_string())?.0 {
+            let step = RecheckOnBehalfOf(caller.clone(), RecheckUser { user, answer });
+            let decided = self.ask(caller.actor(), step, None).await;
+            let (verdict, _) = decided.map_err(|unavailable| unavailable.to_string())?;
+            match verdict.map_err(|refusal| refusal.to_string())? {
                 Rechecked::Unchanged => {}
                 Rechecked::Updated => result.updated += 1,
                 Rechecked::Revoked => {
