@@ -146,6 +146,7 @@ pub(super) async fn set_membership(admin: &Admin<'_>, request: Request<'_>, grou
     let route = api(format!("{method} users/{user}/groups/{group}"), Value::Null);
     let route = match group {
         ADMINS => route.or_page(format!("people/{user}/{page}")),
+        HELPERS if belongs => route.or_page(format!("people/{user}/help-desk")),
         _ => route.or_button(format!("people/{user}/groups"), format!("{field}={group}")),
     };
     let request = if group == ADMINS { request.sets(is_appointed(user), belongs) } else { request };
