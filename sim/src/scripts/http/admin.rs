@@ -318,7 +318,7 @@ impl HttpNode {
         let send = async {
             let Ok(made) = self.send(request).await?.json() else { return Ok(None) };
             let expires = Wall::from_seconds(made["expires"].as_u64().context("a link has no expiry")?);
-            Ok(Some(Some(Link { address: text_in(&made, "link")?.into(), expires })))
+            Ok(Some(Some(Link { needs_trusted_mail: true, address: text_in(&made, "link")?.into(), expires })))
         };
         self.answer(question, send).await
     }
