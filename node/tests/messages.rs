@@ -86,6 +86,7 @@ const NO_MESSAGES: &[&str] = &[
     "Bearer realm=",
     "Client id",
     "Client secret",
+    "Equivalent to PUT.",
     "DPoP error=",
     "Microsoft Entra ID",
     "Option<",
@@ -149,7 +150,13 @@ fn is_message(source: &Source, literal: &Literal) -> bool {
     let statement = before.rsplit([';', '}']).next().unwrap_or_default();
     // The innermost call that is still open, or what stands right before the text.
     let is_silent = |word: &&str| statement.trim_end().ends_with(*word) || is_open(statement, word);
-    words > 1 && !SILENT.iter().any(is_silent) && !NO_MESSAGES.iter().any(|one| literal.text.starts_with(one))
+    // The text in route declarations is for the OpenAPI document.
+    let describes_route = source.path.contains("/http/admin/")
+        && before.rsplit("\n}").next().is_some_and(|item| item.contains("routes() -> Routes {"));
+    words > 1
+        && !describes_route
+        && !SILENT.iter().any(is_silent)
+        && !NO_MESSAGES.iter().any(|one| literal.text.starts_with(one))
 }
 
 /// Whether this call is not closed yet at the end of the code.

@@ -7,7 +7,7 @@ use http_body_util::Full;
 use hyper::Request;
 use hyper::body::Bytes;
 use serde_json::{Value, json};
-use symbolon_core::state::Kind;
+use symbolon_server::http::route_list;
 
 use crate::common::World;
 
@@ -17,7 +17,7 @@ fn is_described(path: &str) -> bool {
     !path.starts_with("/ui/") && !path.starts_with("/.symbolon/") || path == "/ui/sign-out"
 }
 
-/// The paths that the sources of the HTTP interface route, those of plain collections included.
+/// The paths that the sources of the HTTP interface route, and those of the admin API.
 fn routed() -> BTreeSet<String> {
     let mut paths = BTreeSet::new();
     let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("server/src/http")];
@@ -33,9 +33,7 @@ fn routed() -> BTreeSet<String> {
             paths.extend(routes.filter_map(|rest| Some(rest.split_once('"')?.0.to_owned())));
         }
     }
-    for (kind, _) in Kind::plain() {
-        paths.extend([format!("/api/admin/{}", kind.name), format!("/api/admin/{}/{{id}}", kind.name)]);
-    }
+    paths.extend(route_list().into_iter().map(|(_, path)| path).filter(|path| path.starts_with("/api/admin/")));
     paths
 }
 
@@ -80,6 +78,7 @@ async fn the_document_is_whole() {
         document["paths"].as_object().expect("paths").values().flat_map(|path| path.as_object()).flatten()
     {
         assert!(ids.insert(operation.1["operationId"].to_string()), "two are called {}", operation.1["operationId"]);
+        assert_ne!(operation.1["summary"], "", "{operation:?}");
         let answers = operation.1["responses"].as_object().expect("answers");
         assert!(answers.values().all(|answer| answer["description"] != ""), "{operation:?}");
         assert!(answers.keys().any(|status| status.as_str() < "400"), "{operation:?}");

@@ -13,7 +13,7 @@ use symbolon_core::ask::Actor;
 use symbolon_core::login::HasEnded;
 use symbolon_core::state::{AppRule, DenialReason, Group, SecondFactor, View};
 
-use super::routing::{Need, Routes, get, put};
+use super::routing::{Need, Routes, action};
 use super::users::meant;
 use super::{Admin, done};
 use crate::http::middleware::read::{Named, Params, Wait};
@@ -26,8 +26,17 @@ const PATIENCE: Duration = Duration::from_secs(1);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/clients/{id}/access/{user}", get(why, Need::VIEW))
-        .route("/api/admin/clients/{id}/denied/{user}", put(deny, Need::CHANGE).delete(pardon, Need::CHANGE))
+        .at("/api/admin/clients/{id}/access/{user}")
+        .get(why, Need::VIEW, |op| {
+            op.about("Returns whether a user may access an app, and why.").fails(&[404]).returns::<AccessVerdict>(200)
+        })
+        .at("/api/admin/clients/{id}/denied/{user}")
+        .put(deny, Need::CHANGE, action("Denies a user access to an app, regardless of the app's access rule."))
+        .delete(
+            pardon,
+            Need::CHANGE,
+            action("Removes a denial, so that the app's access rule applies to the user again."),
+        )
 }
 
 /// The combined effect of an app's concurrent access rules.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
+use serde_json::json;
 use symbolon_api::api_tokens::{ApiTokenInfo, CreatedApiToken, NewApiToken, NewOwner};
 use symbolon_core::admin::{CreateApiToken, DEFAULT_TOKEN_LIFETIME, RevokeApiToken, TransferApiToken};
 use symbolon_core::ask::{Actor, Refusal};
@@ -14,19 +15,41 @@ use symbolon_core::state::{ApiToken, TokenGrant, TokenRole, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
-use super::routing::{Need, Routes, get, put};
+use super::routing::{Need, Routes, action};
 use super::users::meant;
 use super::{Admin, change, done, not_found, with_receipt};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
+use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/tokens", get(list, Need::VIEW).post(create, Need::ISSUE_TOKENS))
-        .route("/api/admin/tokens/{id}", get(show, Need::VIEW).delete(revoke, Need::CHANGE))
-        .route("/api/admin/tokens/{id}/owner", put(transfer, Need::ISSUE_TOKENS))
+        .at("/api/admin/tokens")
+        .get(list, Need::VIEW, |op| {
+            op.about("Lists API tokens, without their secrets.").paged("tokens", response::<ApiTokenInfo>())
+        })
+        .post(create, Need::ISSUE_TOKENS, |op| {
+            op.about(
+                "Creates an API token, which is returned only once. Requires a sign-in within the last 15 minutes.",
+            )
+            .body::<NewApiToken>(json!({ "name": "monitoring", "role": "read-only" }))
+            .fails(&[404, 409])
+            .with_receipt(201, response::<CreatedApiToken>())
+        })
+        .at("/api/admin/tokens/{id}")
+        .get(show, Need::VIEW, |op| {
+            op.about("Returns an API token's metadata.").fails(&[404]).returns::<ApiTokenInfo>(200)
+        })
+        .delete(revoke, Need::CHANGE, action("Revokes an API token."))
+        .at("/api/admin/tokens/{id}/owner")
+        .put(transfer, Need::ISSUE_TOKENS, |op| {
+            op.about("Transfers an API token. Requires a sign-in within the last 15 minutes.")
+                .body::<NewOwner>(json!({ "owner": "ada" }))
+                .fails(&[404])
+                .done()
+        })
 }
 
 fn render(view: &View, id: &str, now: Wall) -> Option<ApiTokenInfo> {

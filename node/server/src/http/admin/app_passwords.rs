@@ -9,7 +9,7 @@ use symbolon_core::ask::Receipt;
 use symbolon_core::login::RevokeAppPasswords;
 use symbolon_core::time::Wall;
 
-use super::routing::{Need, Routes, delete, get};
+use super::routing::{Need, Routes, action};
 use super::users::meant;
 use super::{Admin, change, not_found, receipt_alone};
 use crate::http::middleware::read::{Named, Params, Wait};
@@ -18,11 +18,25 @@ use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(
-            "/api/admin/users/{user}/app-passwords",
-            get(list, Need::VIEW_USERS).delete(revoke_all, Need::REVOKE_APP_PASSWORDS),
+        .at("/api/admin/users/{user}/app-passwords")
+        .get(list, Need::VIEW_USERS, |op| {
+            op.about(
+                "Lists a user's app passwords, without their secrets. The help desk can also use this operation.",
+            )
+            .fails(&[404])
+            .returns::<AppPasswordList>(200)
+        })
+        .delete(
+            revoke_all,
+            Need::REVOKE_APP_PASSWORDS,
+            action("Revokes all app passwords of a user. The help desk can do so for users without a role."),
         )
-        .route("/api/admin/users/{user}/app-passwords/{id}", delete(revoke_one, Need::REVOKE_APP_PASSWORDS))
+        .at("/api/admin/users/{user}/app-passwords/{id}")
+        .delete(
+            revoke_one,
+            Need::REVOKE_APP_PASSWORDS,
+            action("Revokes one app password. The help desk can do so for users without a role."),
+        )
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {

@@ -6,9 +6,9 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{HeaderValue, LOCATION};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
-use symbolon_api::clients::{ClientResponse, ClientSecret, CreatedClient};
+use symbolon_api::clients::{AppConnection, ClientResponse, ClientSecret, CreatedClient};
 use symbolon_core::admin::{
     CreateGiven, Created, DeleteClient, EditClient, Editable, Given, RotateSecret, new_client,
 };
@@ -19,11 +19,12 @@ use super::access::{EffectiveRule, rule_of};
 use super::conditional::tagged;
 use super::page::Page;
 use super::read_only::{self, ReadOnly};
-use super::routing::{Need, Routes, get, post};
+use super::routing::{Need, Routes};
 use super::{Admin, change, done, not_found, with_receipt, with_warning};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::openapi::{a, all, response};
 use crate::http::{ApiError, App, apps};
 
 /// Standard scopes, which no administrator has to define.
@@ -43,14 +44,38 @@ const READ_ONLY: ReadOnly = ReadOnly {
 const RULE: [&str; 2] = ["for", "second_factor"];
 
 pub(super) fn routes() -> Routes {
+    let example = || json!({ "client_name": "notes", "redirect_uris": ["https://notes.example.org/back"] });
     Routes::new()
-        .route("/api/admin/clients", get(list, Need::VIEW).post(create, Need::CHANGE))
-        .route(
-            "/api/admin/clients/{id}",
-            get(show, Need::VIEW).put(edit, Need::CHANGE).patch(edit, Need::CHANGE).delete(delete, Need::CHANGE),
-        )
-        .route("/api/admin/clients/{id}/secret", post(rotate, Need::CHANGE))
-        .route("/api/admin/clients/{id}/connection", get(connection, Need::VIEW))
+        .at("/api/admin/clients")
+        .get(list, Need::VIEW, |op| op.about("Lists clients.").paged("clients", a("Client")))
+        .post(create, Need::CHANGE, move |op| {
+            op.about("Creates a client, optionally with a given ID and secret. The secret is returned only once.")
+                .waits()
+                .json(a("NewClient"), example())
+                .fails(&[409])
+                .gives(201, all(&[a("Client"), a("Receipt"), response::<CreatedClient>()]))
+        })
+        .at("/api/admin/clients/{id}")
+        .get(show, Need::VIEW, |op| op.about("Returns the client.").fails(&[404]).gives(200, a("Client")))
+        .put_and_patch(edit, Need::CHANGE, move |op| {
+            op.about("Updates the specified fields. A `null` value removes a field.")
+                .json(a("ClientProfile"), example())
+                .fails(&[404])
+                .with_receipt(200, a("Client"))
+        })
+        .delete(delete, Need::CHANGE, |op| op.about("Deletes the client.").fails(&[404, 409]).done())
+        .at("/api/admin/clients/{id}/secret")
+        .post(rotate, Need::CHANGE, |op| {
+            op.about("Rotates the client secret. The previous secret remains valid for one hour.")
+                .fails(&[404])
+                .with_receipt(200, response::<ClientSecret>())
+        })
+        .at("/api/admin/clients/{id}/connection")
+        .get(connection, Need::VIEW, |op| {
+            op.about("Returns the details of the cluster that an app's settings contain.")
+                .fails(&[404])
+                .returns::<AppConnection>(200)
+        })
 }
 
 fn render(view: &View, id: &str, client: &Client) -> ClientResponse {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use serde_json::Value;
+use serde_json::{Value, json};
 use symbolon_api::configuration::{
     ApplyBody, ConfigurationExport, ConfigurationObject, ConfigurationPlan, ExportQuery, MAX_BODY_BYTES, MassRemoval,
     PlanBody, PlanProblem, PlannedStep, RunOptions, StepNote,
@@ -16,11 +16,12 @@ use symbolon_core::ask::{Actor, Context, Known, Refusal, Unavailable};
 use symbolon_core::fault::Invalid;
 use symbolon_core::state::{ObjectKind, SectionName, View};
 
-use super::routing::{Need, Routes, SETTINGS_NOT_RECENT, get, post};
+use super::routing::{Need, Routes, SETTINGS_NOT_RECENT};
 use super::{Admin, change, current_view, with_receipt};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::read::{self, Params, Wait};
 use crate::http::middleware::reply::to_json;
+use crate::http::openapi::a;
 use crate::http::{ApiError, App};
 use crate::settings::{Candidate, Mode, fields};
 
@@ -28,10 +29,29 @@ use crate::settings::{Candidate, Mode, fields};
 const PLACEHOLDER: &str = "placeholder";
 
 pub(super) fn routes() -> Routes {
+    let example = || json!({ "kind": "group", "name": "staff", "fields": { "description": "All employees" } });
+    let step = move || json!({ "object": example(), "digest": "create:5d41402abc4b2a76b9719d911017c592" });
     Routes::new()
-        .route("/api/admin/configuration", get(export, Need::VIEW))
-        .route("/api/admin/configuration/plan", post(plan, Need::VIEW))
-        .route("/api/admin/configuration/apply", post(apply_steps, Need::CHANGE))
+        .at("/api/admin/configuration")
+        .get(export, Need::VIEW, |op| {
+            op.about("Exports users, groups, scopes, apps and settings, without secrets.")
+                .asks(&[("no_users?", "Whether to leave out all users.", json!(true))])
+                .returns::<ConfigurationExport>(200)
+        })
+        .at("/api/admin/configuration/plan")
+        .post(plan, Need::VIEW, move |op| {
+            op.about("Lists the steps that would apply a configuration, without making them.")
+                .body::<PlanBody>(json!({ "name": "main", "objects": [example()] }))
+                .returns::<ConfigurationPlan>(200)
+        })
+        .at("/api/admin/configuration/apply")
+        .post(apply_steps, Need::CHANGE, move |op| {
+            op.about("Applies consecutive steps of a plan in one write.")
+                .waits()
+                .body::<ApplyBody>(json!({ "name": "main", "steps": [step()] }))
+                .fails(&[404, 409])
+                .gives(200, a("Receipt"))
+        })
 }
 
 async fn export(

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::extract::State;
 use hyper::Uri;
-use serde_json::Value;
+use serde_json::{Value, json};
 use symbolon_api::directory::{RecheckBody, RecheckResult};
 use symbolon_core::ask::Unavailable;
 use symbolon_core::login::LoginFault;
@@ -13,7 +13,7 @@ use symbolon_core::state::Permission;
 use tokio::sync::oneshot;
 
 use super::Admin;
-use super::routing::{Need, Routes, post};
+use super::routing::{Need, Routes};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
@@ -23,7 +23,14 @@ use crate::runtime::task;
 const WAIT: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/directory/recheck", post(recheck, Need::CHANGE))
+    Routes::new().at("/api/admin/directory/recheck").post(recheck, Need::CHANGE, |op| {
+        op.about(
+            "Signs out users whose directory account is locked or removed, and updates the groups of the others.",
+        )
+        .body::<RecheckBody>(json!({ "accept_missing": 0 }))
+        .fails(&[404])
+        .returns::<RecheckResult>(200)
+    })
 }
 
 async fn recheck(

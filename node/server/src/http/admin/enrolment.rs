@@ -9,7 +9,7 @@ use symbolon_api::users::PasswordLink;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{LoginFault, MakeEnrolmentLink};
 
-use super::routing::{Need, Routes, post};
+use super::routing::{Need, Routes};
 use super::users::meant;
 use super::{Admin, MadeLink, change};
 use crate::http::middleware::error::no_store;
@@ -18,7 +18,14 @@ use crate::http::middleware::reply::to_json;
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/users/{name}/enrollment-link", post(create, Need::CHANGE))
+    Routes::new().at("/api/admin/users/{name}/enrollment-link").post(create, Need::CHANGE, |op| {
+        op.about(
+            "Creates a single-use link, valid for one day, that lets a user set up the second factor that a \
+                 policy requires. The user still has to sign in.",
+        )
+        .fails(&[404])
+        .returns::<PasswordLink>(201)
+    })
 }
 
 async fn create(State(app): State<Arc<App>>, admin: Admin, Named(name): Named) -> Result<Response, ApiError> {

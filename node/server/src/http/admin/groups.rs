@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
 use symbolon_core::admin::{DeleteGroup, EditGroup, Editable, SetRoleGroups};
 use symbolon_core::state::{Client, Group, Member as _, Namespace, Profile, View};
@@ -13,10 +13,11 @@ use super::conditional::tagged;
 use super::names::{aliases, current_name, group_key};
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::routing::{Need, Routes, get};
+use super::routing::{Need, Routes};
 use super::{Admin, change, done, not_found, receipt_alone, users, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::fields_of;
+use crate::http::openapi::a;
 use crate::http::{ApiError, App};
 
 /// `symbolon group show --json` adds `members` to the response.
@@ -33,13 +34,30 @@ const READ_ONLY: ReadOnly = ReadOnly {
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/groups", get(list, Need::VIEW))
-        .route(
-            "/api/admin/groups/{name}",
-            get(show, Need::VIEW).put(edit, Need::CHANGE).patch(edit, Need::CHANGE).delete(delete, Need::CHANGE),
-        )
-        .route("/api/admin/groups/{name}/members", get(list_members, Need::VIEW))
-        .route("/api/admin/role-groups", get(show_roles, Need::VIEW).put(set_roles, Need::ADMINISTRATORS))
+        .at("/api/admin/groups")
+        .get(list, Need::VIEW, |op| op.about("Lists groups.").paged("groups", a("Group")))
+        .at("/api/admin/groups/{name}")
+        .get(show, Need::VIEW, |op| op.about("Returns the group.").fails(&[404]).gives(200, a("Group")))
+        .put_and_patch(edit, Need::CHANGE, |op| {
+            op.about("Creates the group, or updates the specified fields. A `null` value removes a field.")
+                .json(a("GroupProfile"), json!({ "claims": { "role": ["writer"] } }))
+                .with_receipt(200, a("Group"))
+        })
+        .delete(delete, Need::CHANGE, |op| op.about("Deletes the group.").fails(&[404, 409]).done())
+        .at("/api/admin/groups/{name}/members")
+        .get(list_members, Need::VIEW, |op| {
+            op.about("Lists the users who belong to a group.").fails(&[404]).paged("members", a("User"))
+        })
+        .at("/api/admin/role-groups")
+        .get(show_roles, Need::VIEW, |op| {
+            op.about("Returns the groups that confer roles.").returns::<RoleGroupNames>(200)
+        })
+        .put(set_roles, Need::ADMINISTRATORS, |op| {
+            op.about("Changes the groups that confer roles on all nodes.")
+                .body::<RoleGroupNames>(json!({ "helper_group": "helpdesk" }))
+                .fails(&[404])
+                .done()
+        })
 }
 
 async fn show_roles(State(app): State<Arc<App>>, _: Admin) -> Response {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
+use serde_json::json;
 use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Records};
 use symbolon_core::admin::OnBehalfOf;
 use symbolon_core::admin::import::{Import, Report};
@@ -14,19 +15,31 @@ use symbolon_core::state::{Permission, TokenGrant};
 use super::import_batches::{
     MAX_BODY_BYTES, MAX_PLAIN_PASSWORDS, question_of, report_of, report_shared_emails, split_import,
 };
-use super::routing::{Need, Routes, post};
+use super::routing::{Need, Routes};
 use super::{Admin, current_view, with_receipt};
 use crate::http::middleware::read::{self, Params, Wait};
 use crate::http::middleware::reply::to_json;
+use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 
 /// The path below which request bodies may have [`MAX_BODY_BYTES`].
 pub(super) const PATH: &str = "/api/admin/import";
 
 pub(super) fn routes() -> Routes {
+    let example = || json!({ "options": { "source": "csv" }, "records": { "users": [{ "name": "grace" }] } });
     Routes::new()
-        .route("/api/admin/import", post(write_route, Need::CHANGE))
-        .route("/api/admin/import/plan", post(plan_route, Need::CHANGE))
+        .at("/api/admin/import")
+        .post(write_route, Need::CHANGE, move |op| {
+            op.about("Imports up to 250 records in one write, or none if any of them has an error.")
+                .body::<ImportRequest>(example())
+                .with_receipt(200, response::<ImportReport>())
+        })
+        .at("/api/admin/import/plan")
+        .post(plan_route, Need::CHANGE, move |op| {
+            op.about("Reports what importing a batch of records would do, including its errors.")
+                .body::<ImportRequest>(example())
+                .returns::<ImportReport>(200)
+        })
 }
 
 async fn plan_route(State(app): State<Arc<App>>, admin: Admin, request: Request) -> Result<Response, ApiError> {

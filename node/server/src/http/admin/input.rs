@@ -1,5 +1,5 @@
-//! Refuses query parameters and request bodies that an admin route would not read. The OpenAPI tables define what each
-//! route accepts, so a new route is covered as soon as it is described.
+//! Refuses query parameters and request bodies that an admin route would not read. Each route's declaration defines
+//! what it accepts.
 
 use std::sync::LazyLock;
 
@@ -14,9 +14,10 @@ use serde_json::{Value, json};
 use super::page::DEFAULT_PAGE;
 use crate::http::ApiError;
 use crate::http::middleware::read::{self, MAX_JSON_BYTES};
-use crate::http::openapi::{AcceptedInput, admin_inputs};
+use crate::http::openapi::{AcceptedInput, Operation};
 
-static ROUTES: LazyLock<Vec<AcceptedInput>> = LazyLock::new(admin_inputs);
+static ROUTES: LazyLock<Vec<AcceptedInput>> =
+    LazyLock::new(|| super::operations().iter().map(Operation::input).collect());
 
 /// Parameters that HTTP clients add to bypass caches.
 const CACHE_BUSTERS: [&str; 9] = ["_", "_t", "t", "ts", "timestamp", "cb", "cachebust", "cachebuster", "nocache"];

@@ -6,25 +6,46 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
+use serde_json::json;
 use symbolon_api::invitations::{CreatedInvitation, InvitationBody, InvitationResponse, JoinedUser};
 use symbolon_core::admin::{CreateInvitation, NewInvitation, RevokeInvitation};
 use symbolon_core::state::{InvitationUse, UserInvitation, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
-use super::routing::{Need, Routes, get};
+use super::routing::{Need, Routes, action};
 use super::{Admin, change, not_found, receipt_alone, with_receipt};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
+use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(7 * 24 * 3600);
 
 pub(super) fn routes() -> Routes {
+    let example =
+        || json!({ "description": "New colleagues", "expires_in_s": 86400, "max_uses": 5, "groups": ["staff"] });
     Routes::new()
-        .route("/api/admin/invitations", get(list, Need::VIEW).post(create, Need::CHANGE))
-        .route("/api/admin/invitations/{id}", get(show, Need::VIEW).delete(revoke, Need::CHANGE))
+        .at("/api/admin/invitations")
+        .get(list, Need::VIEW, |op| {
+            op.about("Lists reusable invitation links.").paged("invitations", response::<InvitationResponse>())
+        })
+        .post(create, Need::CHANGE, move |op| {
+            op.about("Creates a link with which visitors create their own accounts. The link is returned only once.")
+                .body::<InvitationBody>(example())
+                .fails(&[404])
+                .with_receipt(201, response::<CreatedInvitation>())
+        })
+        .at("/api/admin/invitations/{id}")
+        .get(show, Need::VIEW, |op| {
+            op.about("Returns an invitation, without its link.").fails(&[404]).returns::<InvitationResponse>(200)
+        })
+        .delete(
+            revoke,
+            Need::CHANGE,
+            action("Revokes an invitation link. Users who have joined keep their accounts."),
+        )
 }
 
 /// An invitation as the API and the console show it.

@@ -7,25 +7,44 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
+use serde_json::json;
 use symbolon_api::keys::{KeyList, NewWrappingKey, SigningKeyInfo, WrappingKeyInfo};
 use symbolon_core::admin::{RotateSigningKey, SetWrappingKey, WithdrawSigningKey};
 use symbolon_core::state::{KeyStage, TokenKey, View};
 use zeroize::Zeroizing;
 
 use super::page::{MAX_PAGE, Page};
-use super::routing::{Need, Routes, delete, get, post};
+use super::routing::{Need, Routes, action};
 use super::{Admin, change, done, render_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
+use crate::http::openapi::{Draft, a, response};
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
+    let lists = |summary| move |op: Draft| op.about(summary).returns::<KeyList<WrappingKeyInfo>>(200);
+    let adds = |summary| move |op: Draft| op.about(summary).body::<NewWrappingKey>(json!({ "key": "…" })).done();
     Routes::new()
-        .route("/api/admin/keys", get(list, Need::VIEW))
-        .route("/api/admin/keys/rotate", post(rotate, Need::CHANGE))
-        .route("/api/admin/keys/wrapping", get(wrapping, Need::VIEW).put(set_wrapping, Need::ADMINISTRATORS))
-        .route("/api/admin/keys/cluster", get(wrapping, Need::VIEW).put(set_wrapping, Need::ADMINISTRATORS))
-        .route("/api/admin/keys/{kid}", delete(withdraw, Need::CHANGE))
+        .at("/api/admin/keys")
+        .get(list, Need::VIEW, |op| {
+            op.about("Lists the signing keys.").paged_by_default(1000, "keys", response::<SigningKeyInfo>())
+        })
+        .at("/api/admin/keys/rotate")
+        .post(rotate, Need::CHANGE, |op| {
+            op.about("Rotates this node's signing key.").waits().gives(202, a("Receipt"))
+        })
+        .at("/api/admin/keys/wrapping")
+        .get(wrapping, Need::VIEW, lists("Lists the wrapping keys, which encrypt cookies, codes and refresh tokens."))
+        .put(set_wrapping, Need::ADMINISTRATORS, adds("Adds a wrapping key: 32 bytes in base64url."))
+        .at("/api/admin/keys/cluster")
+        .get(wrapping, Need::VIEW, lists("The former name of `GET /api/admin/keys/wrapping`."))
+        .put(set_wrapping, Need::ADMINISTRATORS, adds("The former name of `PUT /api/admin/keys/wrapping`."))
+        .at("/api/admin/keys/{kid}")
+        .delete(
+            withdraw,
+            Need::CHANGE,
+            action("Revokes a compromised signing key. All tokens signed with it become invalid."),
+        )
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, mut page: Page) -> Response {

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use serde_json::json;
 use symbolon_core::admin::{RemoveAppLogo, SetAppLogo};
 use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Client, MAX_APP_LOGO_BYTES};
 
-use super::routing::{Need, Routes, get};
+use super::routing::{Need, Routes, action};
 use super::{Admin, done, not_found};
 use crate::http::middleware::read::{self, Named, Params, Unread, Wait};
 use crate::http::pages::app_logos;
@@ -16,10 +17,27 @@ use crate::http::{ApiError, App};
 use crate::setup::branding::Logo;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(
-        "/api/admin/clients/{id}/logo",
-        get(show, Need::VIEW).put(set, Need::CHANGE).delete(remove, Need::CHANGE),
-    )
+    let example = r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 2 2"><circle cx="1" cy="1" r="1"/></svg>"#;
+    Routes::new()
+        .at("/api/admin/clients/{id}/logo")
+        .get(show, Need::VIEW, |op| {
+            op.about("Returns the app's uploaded logo.")
+                .fails(&[404])
+                .gives_as(200, "image/png", json!(""))
+                .gives_as(200, "image/jpeg", json!(""))
+                .gives_as(200, "image/webp", json!(""))
+                .gives_as(200, "image/svg+xml", json!(""))
+        })
+        .put(set, Need::CHANGE, move |op| {
+            op.about(
+                "Sets the app's logo: a PNG, JPEG, WebP or SVG file of at most 63 KiB. The format is detected \
+                 from the content.",
+            )
+            .takes("application/octet-stream", json!(""), json!(example))
+            .fails(&[404, 408, 413])
+            .done()
+        })
+        .delete(remove, Need::CHANGE, action("Removes the app's uploaded logo."))
 }
 
 async fn show(State(app): State<Arc<App>>, _: Admin, Named(id): Named) -> Result<Response, ApiError> {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use serde_json::Value;
+use serde_json::{Value, json};
 use symbolon_api::mail::{TestMailBody, TestMailResult};
 
 use super::Admin;
-use super::routing::{Need, Routes, post};
+use super::routing::{Need, Routes};
 use crate::http::middleware::read::Json;
 use crate::http::middleware::reply::to_json;
 use crate::http::pages::mails::{About, Recipient};
@@ -19,7 +19,12 @@ use crate::mail::message::is_address;
 const PATIENCE: Duration = Duration::from_secs(8);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/mail/test", post(test, Need::CHANGE))
+    Routes::new().at("/api/admin/mail/test").post(test, Need::CHANGE, |op| {
+        op.about("Sends a test email and returns the mail server's response.")
+            .body::<TestMailBody>(json!({ "to": "eva@example.org" }))
+            .fails(&[404, 502])
+            .returns::<TestMailResult>(200)
+    })
 }
 
 /// Sends a test mail while the caller waits, and returns the mail server's reply.

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper::StatusCode;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use symbolon_api::members::{
     Founding, LeaveResult, ListedNodeInvitation, Member, MemberList, NodeInvitation, NodeInvitationList, Statements,
 };
@@ -23,7 +23,7 @@ use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
 
 use super::node_name::name_or_id;
-use super::routing::{Need, Routes, delete, get, post};
+use super::routing::{Need, Routes, action};
 use super::{Admin, change, done, receipt_alone, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
@@ -32,13 +32,43 @@ use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/members", get(list, Need::VIEW))
-        .route("/api/admin/members/found", post(found, Need::NO_TOKEN))
-        .route("/api/admin/members/invite", post(invite, Need::NODES))
-        .route("/api/admin/members/invitations", get(list_invitations, Need::VIEW))
-        .route("/api/admin/members/invitations/{id}", delete(revoke_invitation, Need::NODES))
-        .route("/api/admin/members/leave", post(leave, Need::NODES))
-        .route("/api/admin/members/statements", post(tell, Need::NODES))
+        .at("/api/admin/members")
+        .get(list, Need::VIEW, |op| {
+            op.about("Lists the cluster's members and their inviters, and the nodes that left or were expelled.")
+                .returns::<MemberList>(200)
+        })
+        .at("/api/admin/members/found")
+        .post(found, Need::NO_TOKEN, |op| {
+            op.about(
+                "Sets the cluster key of a standalone node. Available only to `symbolon node invite` on the \
+                 node's host.",
+            )
+            .body::<Founding>(json!({ "statement": "" }))
+            .fails(&[409])
+            .says(&[204])
+        })
+        .at("/api/admin/members/invite")
+        .post(invite, Need::NODES, |op| {
+            op.about("Creates a single-use invitation for a node, valid for one hour.")
+                .waits()
+                .returns::<NodeInvitation>(201)
+        })
+        .at("/api/admin/members/invitations")
+        .get(list_invitations, Need::VIEW, |op| {
+            op.about("Lists the node invitations that have not expired.").returns::<NodeInvitationList>(200)
+        })
+        .at("/api/admin/members/invitations/{id}")
+        .delete(revoke_invitation, Need::NODES, action("Revokes a node invitation that has not been used."))
+        .at("/api/admin/members/leave")
+        .post(leave, Need::NODES, |op| {
+            op.about("Permanently removes this node from the cluster.").waits().returns::<LeaveResult>(200)
+        })
+        .at("/api/admin/members/statements")
+        .post(tell, Need::NODES, |op| {
+            op.about("Adds membership statements signed with the cluster key.")
+                .body::<Statements>(json!({ "statements": [] }))
+                .done()
+        })
 }
 
 /// Gives a node without a cluster key its first one. The holder of this key decides who is a member, so only the operator on the machine may set it.

@@ -45,6 +45,7 @@ pub(super) use access::rule_of;
 pub(super) use api_tokens::creation as token_creation;
 pub(super) use nodes::{Peer, peer_info};
 pub(super) use recovery::bootstrap_session;
+pub(super) use routing::{Need, operations, routes};
 pub(super) use users::{MadeLink, link_for};
 
 use std::sync::Arc;
@@ -63,13 +64,12 @@ use symbolon_core::state::{Activity, Permission, View};
 use super::{ApiError, App};
 use crate::http::admin::bearer::Bearer;
 use crate::http::admin::operator::Operator;
-use crate::http::admin::routing::{Need, Routes};
+use crate::http::admin::routing::{BROWSER_NOT_RECENT, Routes};
 use crate::http::login::session::Signed;
-use crate::http::middleware;
 use crate::http::middleware::read::Wait;
 use crate::http::middleware::reply::to_json;
 
-pub(super) fn routes() -> middleware::routing::Routes {
+fn declarations() -> Routes {
     Routes::new()
         .merge(clients::routes())
         .merge(logos::routes())
@@ -95,7 +95,6 @@ pub(super) fn routes() -> middleware::routing::Routes {
         .merge(configuration::routes())
         .merge(mail::routes())
         .merge(trail::routes())
-        .into_inner()
 }
 
 /// A caller who meets the [`Need`] of an admin route: the operator, an API token, or a user with their session.
@@ -117,9 +116,7 @@ impl FromRequestParts<Arc<App>> for Admin {
         admin.require(app, path, need.permissions(&app.handle.view(), target))?;
         // The console requires a recent sign-in for its most powerful changes, and these routes must not bypass that.
         let is_browser_change = !parts.method.is_safe() && admin.1.as_ref().is_some_and(|session| session.in_browser);
-        let for_browser = "a browser session can make changes only within 15 minutes of a full sign-in, including any \
-                           second factor: sign in again, or use /api/auth/login";
-        if let Some(message) = is_browser_change.then_some(for_browser).or(need.recent) {
+        if let Some(message) = is_browser_change.then_some(BROWSER_NOT_RECENT).or(need.recent) {
             admin.require_recent(app, path, message)?;
         }
         input::check(parts)?;

@@ -5,23 +5,35 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
+use serde_json::json;
 use symbolon_api::names::{NameConflict, NewName};
 use symbolon_core::admin::{RenameGroup, RenameUser};
 use symbolon_core::state::{Namespace, View};
 
-use super::routing::{Need, Routes, put};
+use super::routing::{Need, Routes};
 use super::users::meant;
 use super::{Admin, done};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::openapi::Draft;
 use crate::http::{ApiError, App};
 
 /// The most conflicts that the status lists.
 const MAX_CONFLICTS: usize = 100;
 
 pub(super) fn routes() -> Routes {
+    let renames = |noun| {
+        move |op: Draft| {
+            op.about(&format!("Renames a {noun}. Apps keep receiving the original name by default."))
+                .body::<NewName>(json!({ "name": "new-name" }))
+                .fails(&[404, 409])
+                .done()
+        }
+    };
     Routes::new()
-        .route("/api/admin/users/{name}/name", put(rename_user, Need::CHANGE))
-        .route("/api/admin/groups/{name}/name", put(rename_group, Need::CHANGE))
+        .at("/api/admin/users/{name}/name")
+        .put(rename_user, Need::CHANGE, renames("user"))
+        .at("/api/admin/groups/{name}/name")
+        .put(rename_group, Need::CHANGE, renames("group"))
 }
 
 async fn rename_user(

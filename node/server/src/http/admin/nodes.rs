@@ -8,6 +8,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::json;
 use symbolon_api::nodes::{self, KnownNode, NodeList};
 use symbolon_api::readiness::Condition;
 use symbolon_api::status::{ClusterStatus, NodeStatus};
@@ -19,7 +20,7 @@ use symbolon_core::state::{Membership, View};
 
 use super::members::membership_status;
 use super::recovery::Introducer;
-use super::routing::{Need, Routes, get, post};
+use super::routing::{Need, Routes};
 use super::{Admin, done};
 use crate::http::admin::issuer_url;
 use crate::http::middleware::read::{Json, Params, Wait};
@@ -33,9 +34,22 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/nodes", get(list, Need::VIEW))
-        .route("/api/admin/status", get(status, Need::VIEW))
-        .route("/api/admin/nodes/seed", post(seed, Need::NODES))
+        .at("/api/admin/nodes")
+        .get(list, Need::VIEW, |op| op.about("Lists the nodes of the cluster.").returns::<NodeList>(200))
+        .at("/api/admin/status")
+        .get(status, Need::VIEW, |op| {
+            op.about("Returns the status of this node and its peers, as seen by this node.")
+                .returns::<ClusterStatus>(200)
+        })
+        .at("/api/admin/nodes/seed")
+        .post(seed, Need::NODES, |op| {
+            op.about("Pins a peer's public keys manually, using the response from its `/api/gossip/kem-info`.")
+                .body::<nodes::Peer>(json!({
+                    "node_id": "…", "kem_public_key_der": "…", "gossip_signing_pub_key_der": "…",
+                    "address": "https://…",
+                }))
+                .done()
+        })
 }
 
 /// A peer, with the certificate request that it sends when it joins.

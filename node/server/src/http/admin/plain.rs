@@ -12,10 +12,11 @@ use symbolon_core::state::{Kind, PlainKind, View};
 use super::conditional::tagged;
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::routing::{Need, Routes, get};
+use super::routing::{Need, Routes};
 use super::{Admin, change, done, not_found, with_receipt};
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::fields_of;
+use crate::http::openapi::{a, sent_name, told_name};
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly { fixed: &[("id", None)], status: &[], copy_marker: None };
@@ -37,10 +38,23 @@ let shown = member(&view, kind, plain, &id).ok_or_else(|| not_found(plain.noun, 
             done(&app, admin, RemovePlain { kind, id }, &wait.0).await
         };
         let write = Need::of_target(kind.guard);
-        let methods = get(show, Need::VIEW).put(put, write).patch(put, write).delete(remove, write);
+        let (noun, entry) = (move || plain.noun.replace('-', " "), move || a(&told_name(plain.noun)));
         router
-            .route(&format!("/api/admin/{}", kind.name), get(list, Need::VIEW))
-            .route(&format!("/api/admin/{}/{{id}}", kind.name), methods)
+            .at(&format!("/api/admin/{}", kind.name))
+            .get(list, Need::VIEW, move |op| {
+                op.about(&format!("Lists {}.", kind.name.replace('_', " "))).paged(kind.name, entry())
+            })
+            .at(&format!("/api/admin/{}/{{id}}", kind.name))
+            .get(show, Need::VIEW, move |op| {
+                op.about(&format!("Returns the {}.", noun())).fails(&[404]).gives(200, entry())
+            })
+            .put_and_patch(put, write, move |op| {
+                let updates = "updates the specified fields. A `null` value removes a field.";
+                op.about(&format!("Creates the {}, or {updates}", noun()))
+                    .json(a(&sent_name(plain.noun)), (plain.sample)(1))
+                    .with_receipt(200, entry())
+            })
+            .delete(remove, write, move |op| op.about(&format!("Deletes the {}.", noun())).fails(&[404, 409]).done())
     })
 }
 

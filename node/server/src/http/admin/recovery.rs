@@ -7,13 +7,14 @@ use axum::extract::{FromRequestParts, State};
 use axum::response::Response;
 use hyper::HeaderMap;
 use hyper::http::request::Parts;
+use serde_json::json;
 use symbolon_api::recovery::{DatabaseReview, ResumeRequest};
 use symbolon_core::admin::{AcceptDatabase, DuringBootstrap, Resume, Review, bootstrap_view};
 use symbolon_core::ask::at_once;
 use symbolon_core::login::{OpenSession, Session};
 use symbolon_core::state::Unconfirmed;
 
-use super::routing::{Need, Routes, post};
+use super::routing::{Need, Routes};
 use super::{Admin, change, done, input, with_receipt};
 use crate::http::login::session::{SameOrigin, cookie_of};
 use crate::http::middleware::read::{Json, Params, Wait};
@@ -21,8 +22,22 @@ use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/database/accept", post(accept, Need::NO_TOKEN))
-        .route("/api/admin/database/resume", post(resume, Need::NO_TOKEN))
+        .at("/api/admin/database/accept")
+        .post(accept, Need::NO_TOKEN, |op| {
+            op.about(
+                "Accepts this node's unconfirmed database as authoritative, and revokes all sessions, grants, \
+                 links and keys.",
+            )
+            .waits()
+            .returns::<DatabaseReview>(200)
+        })
+        .at("/api/admin/database/resume")
+        .post(resume, Need::NO_TOKEN, |op| {
+            op.about("Stops waiting for unreachable peers after a long absence or a restore.")
+                .body::<ResumeRequest>(json!({ "peer": "n2" }))
+                .fails(&[404])
+                .says(&[204])
+        })
 }
 
 async fn resume(

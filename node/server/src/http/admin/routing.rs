@@ -1,5 +1,5 @@
-//! Declares admin routes. Each handler is registered with its [`Need`], which the [`Admin`](super::Admin) extractor
-//! checks for sessions and API tokens alike.
+//! Declares admin routes. The router, the permission check, the OpenAPI document and the refusal of unknown input all
+//! derive from one declaration: a handler, its [`Need`] and its description.
 //!
 //! A need is the minimum for using a route. The core authorizes the resulting changes, so a route such as
 //! `PATCH /api/admin/users/{name}` needs only [`Need::CHANGE`], although it can reach an administrator's account.
@@ -7,13 +7,14 @@
 use symbolon_core::state::{Guard, Permission, TokenGrant, View};
 
 use crate::http::middleware::routing::{self, Endpoint};
+use crate::http::openapi::{Draft, Operation};
 
-/// What a route requires of its caller.
+/// What an admin route or a console page requires of its caller.
 #[derive(Clone, Copy)]
-pub(super) struct Need {
+pub(in crate::http) struct Need {
     permissions: Permissions,
     /// If every session must be recent, whatever the policies are: the error message for one that is not.
-    pub(super) recent: Option<&'static str>,
+    pub(in crate::http) recent: Option<&'static str>,
 }
 
 #[derive(Clone, Copy)]
@@ -25,13 +26,17 @@ enum Permissions {
 
 pub(super) const SETTINGS_NOT_RECENT: &str =
     "settings can be changed only within 15 minutes of a full sign-in: sign in again";
+pub(super) const BROWSER_NOT_RECENT: &str = "a browser session can make changes only within 15 minutes of a full \
+    sign-in, including any second factor: sign in again, or use /api/auth/login";
 
 impl Need {
-    pub(super) const VIEW_USERS: Need = Need::of(&[Permission::ViewUsers]);
-    pub(super) const CREATE_LINKS: Need = Need::of(&[Permission::CreateLinks]);
-    pub(super) const REVOKE_APP_PASSWORDS: Need = Need::of(&[Permission::RevokeAppPasswords]);
-    pub(super) const VIEW: Need = Need::of(&[Permission::View]);
-    pub(super) const CHANGE: Need = Need::of(&[Permission::Change]);
+    /// For console pages that require no role.
+    pub(in crate::http) const SIGNED_IN: Need = Need::of(&[]);
+    pub(in crate::http) const VIEW_USERS: Need = Need::of(&[Permission::ViewUsers]);
+    pub(in crate::http) const CREATE_LINKS: Need = Need::of(&[Permission::CreateLinks]);
+    pub(in crate::http) const REVOKE_APP_PASSWORDS: Need = Need::of(&[Permission::RevokeAppPasswords]);
+    pub(in crate::http) const VIEW: Need = Need::of(&[Permission::View]);
+    pub(in crate::http) const CHANGE: Need = Need::of(&[Permission::Change]);
     pub(super) const NODES: Need = Need::of(&[Permission::Granted(TokenGrant::Nodes)]);
     pub(super) const ADMINISTRATORS: Need = Need::of(&[Permission::Granted(TokenGrant::Administrators)]);
     pub(super) const NO_TOKEN: Need = Need::of(&[Permission::Never]);
@@ -54,12 +59,18 @@ impl Need {
         Need { permissions: Permissions::OfTarget(guard), recent: None }
     }
 
+    /// Also requires a recent sign-in with all factors. The console does so for secrets, links for other users,
+    /// settings and roles.
+    pub(in crate::http) const fn fresh(self) -> Need {
+        self.and_recent(BROWSER_NOT_RECENT)
+    }
+
     const fn and_recent(self, message: &'static str) -> Need {
         Need { recent: Some(message), ..self }
     }
 
     /// `target` is the request's first path parameter.
-    pub(super) fn permissions(self, view: &View, target: &str) -> &'static [Permission] {
+    pub(in crate::http) fn permissions(self, view: &View, target: &str) -> &'static [Permission] {
         match self.permissions {
             Permissions::Fixed(permissions) => permissions,
             Permissions::OfTarget(guard) => guard.permissions(view, target, None),
@@ -67,60 +78,66 @@ impl Need {
     }
 }
 
-/// Paths whose handlers all have a need.
-pub(super) struct Routes(routing::Routes);
+/// Admin routes. Each handler is added at the path that [`Routes::at`] set last.
+pub(super) struct Routes {
+    router: routing::Routes,
+    path: String,
+    /// Evaluated on demand, so that a node derives no schemas when it starts.
+    descriptions: Vec<Box<dyn Fn() -> Operation>>,
+}
 
-/// The handlers of one path, each with its need.
-pub(super) struct Methods(routing::Methods);
+macro_rules! methods {
+    ($($method:ident),*) => {$(
+        pub(super) fn $method<T>(
+            mut self,
+            handler: impl Endpoint<T>,
+            need: Need,
+            describe: impl Fn(Draft) -> Operation + 'static,
+        ) -> Routes {
+            let path = self.path.clone();
+            self.router = self.router.route(&path, routing::$method(handler).with_extension(need));
+            self.descriptions.push(Box::new(move || describe(Draft::for_admins(stringify!($method), &path))));
+            self
+        }
+    )*};
+}
 
 impl Routes {
     pub(super) fn new() -> Routes {
-        Routes(routing::Routes::new())
+        Routes { router: routing::Routes::new(), path: String::new(), descriptions: Vec::new() }
     }
 
-    pub(super) fn route(self, path: &str, methods: Methods) -> Routes {
-        Routes(self.0.route(path, methods.0))
+    pub(super) fn at(self, path: &str) -> Routes {
+        Routes { path: path.to_owned(), ..self }
     }
 
-    pub(super) fn merge(self, other: Routes) -> Routes {
-        Routes(self.0.merge(other.0))
+    methods!(get, post, put, patch, delete);
+
+    pub(super) fn put_and_patch<T>(
+        self,
+        handler: impl Endpoint<T>,
+        need: Need,
+        describe: impl Fn(Draft) -> Operation + Copy + 'static,
+    ) -> Routes {
+        let alias = move |op| describe(op).about("Equivalent to PUT.");
+        self.put(handler.clone(), need, describe).patch(handler, need, alias)
     }
 
-    pub(super) fn into_inner(self) -> routing::Routes {
-        self.0
+    pub(super) fn merge(mut self, other: Routes) -> Routes {
+        self.descriptions.extend(other.descriptions);
+        Routes { router: self.router.merge(other.router), ..self }
     }
 }
 
-pub(super) fn get<T>(handler: impl Endpoint<T>, need: Need) -> Methods {
-    Methods(routing::get(handler).with_extension(need))
+pub(in crate::http) fn routes() -> routing::Routes {
+    super::declarations().router
 }
 
-pub(super) fn post<T>(handler: impl Endpoint<T>, need: Need) -> Methods {
-    Methods(routing::post(handler).with_extension(need))
+pub(in crate::http) fn operations() -> Vec<Operation> {
+    super::declarations().descriptions.iter().map(|describe| describe()).collect()
 }
 
-pub(super) fn put<T>(handler: impl Endpoint<T>, need: Need) -> Methods {
-    Methods(routing::put(handler).with_extension(need))
-}
-
-pub(super) fn delete<T>(handler: impl Endpoint<T>, need: Need) -> Methods {
-    Methods(routing::delete(handler).with_extension(need))
-}
-
-impl Methods {
-    pub(super) fn post<T>(self, handler: impl Endpoint<T>, need: Need) -> Methods {
-        Methods(self.0.post(handler).with_extension(need))
-    }
-
-    pub(super) fn put<T>(self, handler: impl Endpoint<T>, need: Need) -> Methods {
-        Methods(self.0.put(handler).with_extension(need))
-    }
-
-    pub(super) fn patch<T>(self, handler: impl Endpoint<T>, need: Need) -> Methods {
-        Methods(self.0.patch(handler).with_extension(need))
-    }
-
-    pub(super) fn delete<T>(self, handler: impl Endpoint<T>, need: Need) -> Methods {
-        Methods(self.0.delete(handler).with_extension(need))
-    }
+/// Describes a change to an existing object that has no request body, and returns at most a receipt.
+pub(super) fn action(summary: &'static str) -> impl Fn(Draft) -> Operation {
+    move |op| op.about(summary).fails(&[404]).done()
 }

@@ -15,9 +15,10 @@ use symbolon_core::state::{AppCertificates, SamlCertificate, View};
 use symbolon_core::time::Wall;
 
 use super::page::Page;
-use super::routing::{Need, Routes, delete, get, post, put};
+use super::routing::{Need, Routes, action};
 use super::{Admin, change, done, not_found, with_receipt};
 use crate::http::middleware::read::{Named, Params, Wait};
+use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 use crate::saml::parse_metadata;
 
@@ -25,14 +26,24 @@ const METADATA: &str = "saml_metadata";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/saml-certificates", get(list, Need::VIEW).post(create, Need::CHANGE))
-        .route("/api/admin/saml-certificates/{id}", delete(remove, Need::CHANGE))
-        .route("/api/admin/saml-certificates/{id}/compromised", put(mark_compromised, Need::CHANGE))
-        .route(
-            "/api/admin/clients/{id}/certificates/{certificate}",
-            put(publish, Need::CHANGE).delete(unpublish, Need::CHANGE),
-        )
-        .route("/api/admin/clients/{id}/certificates/{certificate}/activate", post(activate, Need::CHANGE))
+        .at("/api/admin/saml-certificates")
+        .get(list, Need::VIEW, |op| {
+            op.about("Lists the SAML certificates, with the apps that use them.")
+                .paged("certificates", response::<SamlCertificateInfo>())
+        })
+        .post(create, Need::CHANGE, |op| {
+            op.about("Creates a SAML certificate. New apps use it, and existing apps keep theirs.")
+                .with_receipt(201, response::<SamlCertificateInfo>())
+        })
+        .at("/api/admin/saml-certificates/{id}")
+        .delete(remove, Need::CHANGE, action("Deletes a SAML certificate that no app uses."))
+        .at("/api/admin/saml-certificates/{id}/compromised")
+        .put(mark_compromised, Need::CHANGE, action("Marks a SAML certificate as compromised, permanently."))
+        .at("/api/admin/clients/{id}/certificates/{certificate}")
+        .put(publish, Need::CHANGE, action("Adds a second certificate to a SAML app's metadata."))
+        .delete(unpublish, Need::CHANGE, action("Removes the second certificate from a SAML app's metadata."))
+        .at("/api/admin/clients/{id}/certificates/{certificate}/activate")
+        .post(activate, Need::CHANGE, action("Signs a SAML app's responses with this certificate."))
 }
 
 /// Replaces the `saml_metadata` document in a client's profile with its fields. Fields in the profile take precedence.

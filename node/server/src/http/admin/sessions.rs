@@ -10,22 +10,36 @@ use symbolon_core::admin::{EndAppAccess, EndEverything, EndListedSession, EndSes
 use symbolon_core::oauth::TakeBack;
 use symbolon_core::state::{ListedApp, ListedSession, MAX_LISTED};
 
-use super::routing::{Need, Routes, delete, get};
+use super::routing::{Need, Routes, action};
 use super::users::meant;
 use super::{Admin, change, done, not_found, receipt_alone, with_receipt};
 use crate::http::login::browsers;
 use crate::http::login::session::session_id;
 use crate::http::middleware::read::{Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
+use crate::http::openapi::response;
 use crate::http::{ApiError, App};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/api/admin/sessions", delete(end_everything, Need::CHANGE))
-        .route("/api/admin/sessions/{sid}", delete(end_one, Need::CHANGE))
-        .route("/api/admin/users/{user}/sessions", get(list, Need::VIEW).delete(end_all, Need::CHANGE))
-        .route("/api/admin/users/{user}/sessions/{sid}", delete(end_listed, Need::CHANGE))
-        .route("/api/admin/users/{user}/apps/{client}", delete(remove_access, Need::CHANGE))
+        .at("/api/admin/sessions")
+        .delete(end_everything, Need::CHANGE, |op| {
+            op.about("Revokes all sessions and tokens of all users, and rotates the wrapping keys.")
+                .with_receipt(200, response::<RevokedSessions>())
+        })
+        .at("/api/admin/sessions/{sid}")
+        .delete(end_one, Need::CHANGE, |op| op.about("Ends a session by its ID (32 hexadecimal digits).").done())
+        .at("/api/admin/users/{user}/sessions")
+        .get(list, Need::VIEW, |op| {
+            op.about("Lists a user's browser sessions and the apps that have access to the account.")
+                .fails(&[404])
+                .returns::<SessionList>(200)
+        })
+        .delete(end_all, Need::CHANGE, action("Ends all sessions of a user."))
+        .at("/api/admin/users/{user}/sessions/{sid}")
+        .delete(end_listed, Need::CHANGE, action("Ends one session of a user. Other sessions are not affected."))
+        .at("/api/admin/users/{user}/apps/{client}")
+        .delete(remove_access, Need::CHANGE, action("Revokes an app's access to a user's account."))
 }
 
 async fn list(State(app): State<Arc<App>>, _: Admin, Named(user): Named) -> Result<Response, ApiError> {

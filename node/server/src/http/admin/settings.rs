@@ -7,7 +7,7 @@ use axum::extract::{FromRequest, Request, State};
 use axum::response::{IntoResponse, Response};
 use hyper::Method;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSection};
 use symbolon_core::admin::{Editable, RemoveSettings, SaveSettings, SectionUpdate};
 use symbolon_core::ask::{Receipt, Refusal, Unavailable};
@@ -15,10 +15,11 @@ use symbolon_core::fault::Invalid;
 use symbolon_core::state::{SectionName, View};
 
 use super::conditional::{atomically, tagged};
-use super::routing::{Need, Routes, get, post};
+use super::routing::{Need, Routes};
 use super::{Admin, change, not_found, policies, receipt_alone, with_receipt};
 use crate::http::middleware::read::{self, Named, Params, Wait};
 use crate::http::middleware::reply::to_json;
+use crate::http::openapi::{Draft, response};
 use crate::http::{ApiError, App};
 use crate::settings::{Candidate, Mode};
 
@@ -28,13 +29,43 @@ pub(super) const PATH: &str = "/api/admin/settings";
 pub(super) const MAX_BODY_BYTES: usize = 256 << 10;
 
 pub(super) fn routes() -> Routes {
+    let saves = |summary| {
+        move |op: Draft| {
+            op.about(summary)
+                .body::<SettingsBody>(json!({ "values": { "name": "Example Org" } }))
+                .fails(&[404, 409])
+                .with_receipt(200, response::<SettingsSection>())
+        }
+    };
     Routes::new()
-        .route("/api/admin/settings", get(list, Need::VIEW))
-        .route("/api/admin/settings/adopt", post(adopt, Need::ALL_SECTIONS))
-        .route(
-            "/api/admin/settings/{section}",
-            get(show, Need::VIEW).put(write, Need::SECTION).patch(write, Need::SECTION).delete(delete, Need::SECTION),
+        .at("/api/admin/settings")
+        .get(list, Need::VIEW, |op| {
+            op.about("Lists the settings that apply on this node, without secrets.").returns::<SettingsList>(200)
+        })
+        .at("/api/admin/settings/adopt")
+        .post(adopt, Need::ALL_SECTIONS, |op| {
+            op.about("Copies sections of this node's configuration into the cluster.")
+                .body::<AdoptBody>(json!({ "sections": ["mail"] }))
+                .fails(&[409])
+                .with_receipt(200, response::<SettingsList>())
+        })
+        .at("/api/admin/settings/{section}")
+        .get(show, Need::VIEW, |op| {
+            op.about("Returns a section, such as `mail`, `policies`, `keycloak` or `upstream.NAME`, without secrets.")
+                .fails(&[404])
+                .returns::<SettingsSection>(200)
+        })
+        .put(
+            write,
+            Need::SECTION,
+            saves("Replaces a section on all nodes. Omitted keys, except secrets, return to their defaults."),
         )
+        .patch(write, Need::SECTION, saves("Changes the specified keys of a section on all nodes."))
+        .delete(delete, Need::SECTION, |op| {
+            op.about("Removes a section. Removing a provider or the directory signs out all of its users.")
+                .fails(&[404, 409])
+                .done()
+        })
 }
 
 /// A JSON body of up to [`MAX_BODY_BYTES`].

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use serde_json::Value;
+use serde_json::{Value, json};
 use symbolon_api::settings::{NodeTestResult, SettingsTestBody, SettingsTestResult};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_QUESTION_BYTES;
@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use zeroize::Zeroizing;
 
 use super::node_name::name_or_id;
-use super::routing::{Need, Routes, post};
+use super::routing::{Need, Routes};
 use super::settings::{self, LargeJson};
 use super::settings_probe::{self, ProbeRequest};
 use super::{Admin, policies};
@@ -32,7 +32,12 @@ const MEMBER_TIMEOUT: Duration = Duration::from_millis(8500);
 const MAX_USER_BYTES: usize = 256;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/settings/{section}/test", post(handle, Need::SECTION))
+    Routes::new().at("/api/admin/settings/{section}/test").post(handle, Need::SECTION, |op| {
+        op.about("Tests changes to a section on every node, without saving them.")
+            .body::<SettingsTestBody>(json!({ "values": { "name": "Example Org" } }))
+            .fails(&[404])
+            .returns::<SettingsTestResult>(200)
+    })
 }
 
 async fn handle(

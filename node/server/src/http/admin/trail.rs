@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
+use symbolon_api::audit::AuditLog;
 use symbolon_core::admin::API_TOKEN_PREFIX;
 use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::login::{Session, client_in_trail};
@@ -12,9 +13,10 @@ use symbolon_core::time::Tick;
 use symbolon_core::wire::audit::AuditEntry;
 
 use super::audit;
-use super::routing::{Need, Routes, get};
+use super::routing::{Need, Routes};
 use crate::http::App;
 use crate::http::middleware::limit::{LimitKey, Limiter};
+use crate::http::openapi::whole;
 use crate::i18n::{Messages, message_record};
 use crate::runtime::ports::{Past, SUPPRESSED_REFUSALS};
 
@@ -68,7 +70,27 @@ pub(in crate::http) fn in_current_wording(refused: &str) -> String {
 }
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/api/admin/audit", get(audit::list, Need::VIEW))
+    let integer = || whole(i64::MIN, i64::MAX as u64);
+    Routes::new().at("/api/admin/audit").get(audit::list, Need::VIEW, move |op| {
+        op.about("Returns the audit log of this node, another node or all nodes, newest entry first.")
+            .asks(&[
+                ("before?", "Returns only entries before the one with this ID.", integer()),
+                ("since?", "Returns only entries since this Unix time, in seconds.", integer()),
+                ("until?", "Returns only entries before this Unix time, in seconds.", integer()),
+                ("cursor?", "The position at which a page begins, from the previous page's `next` URL.", json!("")),
+                ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
+                ("subject?", "Returns only entries whose subject contains this text.", json!("")),
+                ("failures?", "Set to `true` to return only rejected requests.", json!(true)),
+                (
+                    "limit?",
+                    "Maximum number of entries. The default is 100 and the limit is 1000.",
+                    whole(0, u64::MAX),
+                ),
+                ("nodes?", "A node's name or ID, or `all` for every node. Defaults to this node.", json!("")),
+            ])
+            .fails(&[404])
+            .returns::<AuditLog>(200)
+    })
 }
 
 /// Limits the audit and log lines that any caller can cause.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use symbolon_api::users::{CreatedUser, LinkQuery, PasswordLink, UserBody, UserResponse};
 use symbolon_core::admin::{
     AddUser, DeleteUser, EditUser, Editable, Password, ResetFactors, SetDisabled, SetMembership, UpdateUser,
@@ -22,12 +22,13 @@ use super::conditional::tagged;
 use super::names::{aliases, current_name, group_key, group_keys};
 use super::page::Page;
 use super::read_only::ReadOnly;
-use super::routing::{Need, Routes, delete, get, post, put};
+use super::routing::{Need, Routes, action};
 use super::{Admin, change, done, not_found, receipt_alone, with_warning};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::error::no_store;
 use crate::http::middleware::read::{Json, Named, Params, Wait};
 use crate::http::middleware::reply::{fields_of, to_json};
+use crate::http::openapi::{Draft, a, response};
 use crate::http::{ApiError, App};
 
 const READ_ONLY: ReadOnly = ReadOnly {
@@ -49,20 +50,59 @@ const READ_ONLY: ReadOnly = ReadOnly {
 };
 
 pub(super) fn routes() -> Routes {
+    let creates_link = |op: Draft| {
+        op.asks(&[("mail?", "Set to `false` to return the link without emailing it to the user.", json!(false))])
+            .fails(&[404, 502])
+            .returns::<PasswordLink>(201)
+    };
     Routes::new()
-        .route("/api/admin/users", get(list, Need::VIEW_USERS).post(add, Need::CHANGE))
-        .route(
-            "/api/admin/users/{name}",
-            get(show, Need::VIEW_USERS)
-                .put(edit, Need::CHANGE)
-                .patch(edit, Need::CHANGE)
-                .delete(remove, Need::CHANGE),
+        .at("/api/admin/users")
+        .get(list, Need::VIEW_USERS, |op| op.about("Lists users.").paged("users", a("User")))
+        .post(add, Need::CHANGE, |op| {
+            op.about("Creates a user with a password or an Argon2id password hash.")
+                .json(a("NewUser"), json!({ "username": "ada", "password": "…", "groups": ["staff"] }))
+                .fails(&[404, 409])
+                .with_receipt(201, response::<CreatedUser>())
+        })
+        .at("/api/admin/users/{name}")
+        .get(show, Need::VIEW_USERS, |op| op.about("Returns a user.").fails(&[404]).gives(200, a("User")))
+        .put_and_patch(edit, Need::CHANGE, |op| {
+            op.about(
+                "Updates the specified fields. A `null` value removes a field. `groups` replaces all memberships. \
+                 A different password ends all of the user's sessions.",
+            )
+            .json(a("UserProfile"), json!({ "email": "ada@example.org" }))
+            .fails(&[404])
+            .done()
+        })
+        .delete(remove, Need::CHANGE, |op| {
+            op.about("Deletes a user, and revokes their sessions and tokens.").fails(&[404, 409]).done()
+        })
+        .at("/api/admin/users/{name}/disabled")
+        .put(disable, Need::CHANGE, action("Disables a user, and revokes their sessions and tokens."))
+        .delete(enable, Need::CHANGE, action("Enables a disabled user."))
+        .at("/api/admin/users/{name}/factors")
+        .delete(
+            reset_factors,
+            Need::CHANGE,
+            action("Removes a user's second factors and passkeys, for example after a device is lost."),
         )
-        .route("/api/admin/users/{name}/disabled", put(disable, Need::CHANGE).delete(enable, Need::CHANGE))
-        .route("/api/admin/users/{name}/factors", delete(reset_factors, Need::CHANGE))
-        .route("/api/admin/users/{name}/groups/{group}", put(join, Need::CHANGE).delete(leave, Need::CHANGE))
-        .route("/api/admin/users/{name}/invitation", post(invite, Need::CREATE_LINKS))
-        .route("/api/admin/users/{name}/reset", post(reset, Need::CREATE_LINKS))
+        .at("/api/admin/users/{name}/groups/{group}")
+        .put(join, Need::CHANGE, action("Adds a user to a group."))
+        .delete(leave, Need::CHANGE, action("Removes a user from a group."))
+        .at("/api/admin/users/{name}/invitation")
+        .post(invite, Need::CREATE_LINKS, move |op| {
+            creates_link(op.about(
+                "Creates a single-use invitation link, valid for 7 days, that lets a new user set a password.",
+            ))
+        })
+        .at("/api/admin/users/{name}/reset")
+        .post(reset, Need::CREATE_LINKS, move |op| {
+            creates_link(op.about(
+                "Creates a single-use password reset link, valid for one day. The current password remains valid \
+                 until the link is used.",
+            ))
+        })
 }
 
 fn password_of(body: &UserBody) -> Result<Option<Password>, ApiError> {

@@ -20,8 +20,8 @@ use super::{Console, parameter};
 use crate::config::IssuerPlace;
 use crate::http::App;
 use crate::http::admin::issuer_url;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::render;
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::peer::query::issuer::{IssuerAnswer, KIND};
 use crate::i18n::Words;
 use crate::recipes::quote::{Syntax, Within};
@@ -32,7 +32,7 @@ pub(super) const PAGE: &str = "/ui/advanced/address";
 const PATIENCE: Duration = Duration::from_secs(3);
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(PAGE, get(show))
+    Routes::new().route(PAGE, get(show, Need::VIEW))
 }
 
 #[derive(Template)]

@@ -17,10 +17,10 @@ use super::frame::{Frame, Here};
 use super::{Console, parameter};
 use crate::http::ApiError;
 use crate::http::admin::node_name::name_or_id;
+use crate::http::console::routing::{Need, Routes, get, post};
 use crate::http::edit_form::{self, Basis, Edit, Snapshot};
 use crate::http::login::people::{again, render, stop};
 use crate::http::middleware::read::{self, Wait};
-use crate::http::middleware::routing::{Routes, get, post};
 use crate::i18n::Words;
 
 const PAGE: &str = "/ui/advanced";
@@ -31,11 +31,11 @@ const SHORT: usize = 8;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(PAGE, get(show))
-        .route("/ui/advanced/scopes", post(define))
-        .route("/ui/advanced/scopes/{id}/delete", get(ask_to_delete).post(delete))
-        .route("/ui/advanced/keys/replace", post(replace))
-        .route("/ui/advanced/keys/{kid}/withdraw", get(ask_to_withdraw).post(withdraw))
+        .route(PAGE, get(show, Need::VIEW))
+        .route("/ui/advanced/scopes", post(define, Need::CHANGE))
+        .route("/ui/advanced/scopes/{id}/delete", get(ask_to_delete, Need::VIEW).post(delete, Need::CHANGE))
+        .route("/ui/advanced/keys/replace", post(replace, Need::CHANGE))
+        .route("/ui/advanced/keys/{kid}/withdraw", get(ask_to_withdraw, Need::VIEW).post(withdraw, Need::CHANGE))
 }
 
 #[derive(Template)]

@@ -13,9 +13,9 @@ use super::Console;
 use super::frame::{Frame, Here};
 use super::question::QuestionPage;
 use crate::http::admin::token_creation;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{again, render, stop};
 use crate::http::middleware::read::{self, Named, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::{Texts, Words};
 
 const LIST: &str = "/ui/settings/tokens";
@@ -24,10 +24,13 @@ const DAY_S: u64 = 24 * 3600;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/settings/tokens", get(list))
-        .route("/ui/settings/tokens/new", get(new).post(create))
-        .route("/ui/settings/tokens/{id}/revoke", get(confirm_revocation).post(revoke))
-        .route("/ui/settings/tokens/{id}/transfer", get(choose_owner).post(transfer))
+        .route("/ui/settings/tokens", get(list, Need::VIEW))
+        .route("/ui/settings/tokens/new", get(new, Need::VIEW.fresh()).post(create, Need::CHANGE.fresh()))
+        .route("/ui/settings/tokens/{id}/revoke", get(confirm_revocation, Need::VIEW).post(revoke, Need::CHANGE))
+        .route(
+            "/ui/settings/tokens/{id}/transfer",
+            get(choose_owner, Need::VIEW.fresh()).post(transfer, Need::CHANGE.fresh()),
+        )
 }
 
 #[derive(Template)]
@@ -155,13 +158,11 @@ fn new_page<'a>(console: &'a Console, role: &str, grants: &[&str]) -> NewPage<'a
     }
 }
 
-async fn new(console: Console) -> Result<Response, Response> {
-    console.must_be_fresh()?;
-    Ok(render(&new_page(&console, TokenRole::ReadOnly.name(), &[])))
+async fn new(console: Console) -> Response {
+    render(&new_page(&console, TokenRole::ReadOnly.name(), &[]))
 }
 
 async fn create(console: Console, request: Request) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let [name, role, days] = ["name", "role", "days"].map(|field| form.get(field).unwrap_or_default().trim());
     let grants: Vec<&str> =
@@ -226,12 +227,10 @@ fn transfer_page<'a>(console: &Console, id: &'a str) -> Result<TransferPage<'a>,
 }
 
 async fn choose_owner(console: Console, Named(id): Named) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     Ok(render(&transfer_page(&console, &id)?))
 }
 
 async fn transfer(console: Console, Named(id): Named, request: Request) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let typed = form.get("owner").unwrap_or_default().trim();
     let owner = console.view().find_user(typed).map_or_else(|| typed.to_owned(), |user| user.to_string());

@@ -17,8 +17,8 @@ use crate::date::{DateError, Zone, iso_date, time_of_day};
 use crate::http::account::day;
 use crate::http::admin::trail::MAX_LINES;
 use crate::http::admin::trails::{self, TrailRequest, Trails};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::render;
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::Words;
 
 /// The number of lines on a page, unless the query string asks for more.
@@ -27,7 +27,7 @@ const LINES: usize = 100;
 const MOST_LINES: usize = 200;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/audit", get(list))
+    Routes::new().route("/ui/audit", get(list, Need::VIEW))
 }
 
 #[derive(Template)]

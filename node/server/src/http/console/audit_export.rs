@@ -15,7 +15,7 @@ use super::steps::Steps;
 use super::{Console, browser_zone, parameter};
 use crate::date::{Zone, iso_date, time_of_day};
 use crate::http::ApiError;
-use crate::http::middleware::routing::{Routes, get};
+use crate::http::console::routing::{Need, Routes, get};
 
 /// The byte order mark, which makes spreadsheets read the file as UTF-8.
 const MARK: &str = "\u{feff}";
@@ -28,7 +28,7 @@ const SEPARATORS: [char; 5] = [',', ';', '\t', '\r', '\n'];
 const WITH_COMMA: [&str; 7] = ["en", "he", "hi", "ja", "ko", "th", "zh"];
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/audit/export", get(export))
+    Routes::new().route("/ui/audit/export", get(export, Need::VIEW))
 }
 
 /// How lines are written.

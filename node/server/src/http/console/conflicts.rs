@@ -14,16 +14,17 @@ use symbolon_core::time::Wall;
 use super::Console;
 use super::frame::{Frame, Here};
 use crate::http::admin::node_name::name_or_id;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, Wait};
-use crate::http::middleware::routing::{Routes, get};
 
 const PATH: &str = "/ui/conflicts";
 /// Further conflicts appear as these are resolved.
 const MAX_SHOWN: usize = 20;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(PATH, get(show).post(resolve))
+    // Resolving requires a recent sign-in, because a version can have other keys, addresses or policies.
+    Routes::new().route(PATH, get(show, Need::VIEW).post(resolve, Need::CHANGE.fresh()))
 }
 
 #[derive(Template)]
@@ -101,8 +102,6 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
 }
 
 async fn resolve(console: Console, request: Request) -> Result<Response, Response> {
-    // A version can have other keys, addresses or policies.
-    console.must_be_fresh()?;
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let [object, id, version] = ["object", "id", "version"].map(|name| form.get(name).unwrap_or_default().to_owned());
     let version = (version != "merged").then(|| version.parse().unwrap_or(usize::MAX));

@@ -16,20 +16,20 @@ use super::people::{UserMatch, called, in_address, meant, page_of, question_of};
 use super::question::QuestionPage;
 use super::{Console, parameter};
 use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Basis, Edit, Snapshot};
 use crate::http::login::people::{again, go, render};
 use crate::http::middleware::read::{self, Named, Wait};
-use crate::http::middleware::routing::{Routes, get};
 
 /// People on one page.
 const PAGE: usize = 50;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/groups/{name}", get(show).post(describe))
-        .route("/ui/groups/{name}/people", get(show).post(change_people))
-        .route("/ui/groups/{name}/claims", get(show).post(change_claim))
-        .route("/ui/groups/{name}/delete", get(ask_to_delete).post(delete))
+        .route("/ui/groups/{name}", get(show, Need::VIEW).post(describe, Need::CHANGE))
+        .route("/ui/groups/{name}/people", get(show, Need::VIEW).post(change_people, Need::CHANGE))
+        .route("/ui/groups/{name}/claims", get(show, Need::VIEW).post(change_claim, Need::CHANGE))
+        .route("/ui/groups/{name}/delete", get(ask_to_delete, Need::VIEW).post(delete, Need::CHANGE))
 }
 
 #[derive(Template)]

@@ -14,16 +14,16 @@ use super::frame::{Frame, Here};
 use super::line::url_safe;
 use super::{Console, parameter};
 use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Edit};
 use crate::http::login::people::{again, render};
-use crate::http::middleware::read::{self};
-use crate::http::middleware::routing::{Routes, get};
+use crate::http::middleware::read;
 
 /// Groups on one page.
 const PAGE: usize = 50;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/groups", get(list).post(create))
+    Routes::new().route("/ui/groups", get(list, Need::VIEW).post(create, Need::CHANGE))
 }
 
 #[derive(Template)]

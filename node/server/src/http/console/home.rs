@@ -3,11 +3,13 @@
 use axum::response::Response;
 
 use super::Reader;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::go;
-use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
-    ["/", "/ui", "/ui/"].into_iter().fold(Routes::new(), |routes, door| routes.route(door, get(lead)))
+    ["/", "/ui", "/ui/"]
+        .into_iter()
+        .fold(Routes::new(), |routes, door| routes.route(door, get(lead, Need::SIGNED_IN)))
 }
 
 async fn lead(reader: Reader) -> Response {

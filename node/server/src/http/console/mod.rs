@@ -24,6 +24,7 @@ mod my_apps;
 mod people;
 mod question;
 mod rename;
+mod routing;
 mod settings;
 mod steps;
 mod zone;
@@ -32,11 +33,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use arc_swap::Guard;
-use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath};
+use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::response::{IntoResponse, Response};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
-use symbolon_core::admin::EndAppAccess;
+use symbolon_core::admin::{EndAppAccess, Principal};
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::Session;
 use symbolon_core::oauth::TakeBack;
@@ -48,7 +49,7 @@ use self::frame::{Frame, Here};
 pub(super) use self::people::Searches;
 pub(super) use self::zone::browser_zone;
 use super::App;
-use super::admin::{self, Admin};
+use super::admin::{self, Admin, Need};
 use super::edit_form::Edit;
 use super::pages::Pages;
 use crate::http::login::people::{go, not_now, sign_in_for, stop};
@@ -57,7 +58,7 @@ use crate::http::middleware::read::Wait;
 use crate::http::middleware::routing::Routes;
 
 pub(super) fn routes() -> Routes {
-    Routes::new()
+    routing::Routes::new()
         .merge(home::routes())
         .merge(cluster::routes())
         .merge(conflicts::routes())
@@ -73,6 +74,7 @@ pub(super) fn routes() -> Routes {
         .merge(rename::routes())
         .merge(apps::routes())
         .merge(my_apps::routes())
+        .into_inner()
 }
 
 /// The URL at which users open an app. `None` if a browser cannot open it.
@@ -80,7 +82,7 @@ pub(super) fn start_url(id: &str, client: &Client, issuer: &str) -> Option<Strin
     apps::start_of(id, client, issuer)
 }
 
-/// Somebody with a session, on a page that is not for administrators alone.
+/// A user who meets the route's [`Need`]. Users without a session sign in first, and come back.
 pub(super) struct Reader {
     pub(super) app: Pages,
     pub(super) session: Session,
@@ -90,8 +92,7 @@ pub(super) struct Reader {
     address: String,
 }
 
-/// An administrator on a page of the console, or a helper on one that is [for helpers](people::is_for_helpers). People
-/// without a session sign in first, and come back.
+/// A reader on a page for administrators or the help desk.
 pub(super) struct Console(Reader);
 
 impl std::ops::Deref for Console {
@@ -122,7 +123,8 @@ impl FromRequestParts<Arc<App>> for Reader {
                 if app.handle.view().is_admin(&session.user) {
                     app.look_at_cluster().await;
                 }
-                Ok(Reader { app: pages, session, path, address })
+                let reader = Reader { app: pages, session, path, address };
+                reader.require(parts.extensions.get().copied().unwrap_or(Need::CHANGE.fresh())).map(|()| reader)
             }
             Err(none) if none.status == 401 => Err(sign_in_for(&pages, &address)),
             Err(other) => Err(not_now(&pages, &other.message)),
@@ -134,12 +136,7 @@ impl FromRequestParts<Arc<App>> for Console {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Console, Response> {
-        let reader = Reader::from_request_parts(parts, app).await?;
-        let route = parts.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
-        match reader.is_admin() || reader.is_helper() && people::is_for_helpers(&parts.method, route) {
-            true => Ok(Console(reader)),
-            false => Err(reader.refuse()),
-        }
+        Reader::from_request_parts(parts, app).await.map(Console)
     }
 }
 
@@ -181,18 +178,28 @@ impl Reader {
         };
         stop(&self.app, StatusCode::FORBIDDEN, text.console.not_yours(), lead)
     }
-}
 
-impl Console {
-    /// Redirects to the sign-in unless the reader signed in recently with all factors. This is required for secrets,
-    /// links for others, email addresses, resetting factors, and new administrators and help desk members.
+    /// Checks the need of the requested route.
+    fn require(&self, need: Need) -> Result<(), Response> {
+        let (view, user) = (self.view(), Principal::from(Actor::User(self.session.user.clone())));
+        let needed = need.permissions(&view, "");
+        if !needed.is_empty() && user.require(&view, self.app.now(), needed).is_err() {
+            return Err(self.refuse());
+        }
+        need.recent.map_or(Ok(()), |_| self.must_be_fresh())
+    }
+
+    /// Redirects to the sign-in unless the reader signed in recently with all factors. Routes declare this with
+    /// [`Need::fresh`]. A handler calls it only if the request's content decides, or to preserve a form's input.
     pub(super) fn must_be_fresh(&self) -> Result<(), Response> {
         match self.session.may_empower(&self.view(), self.app.now()) {
             true => Ok(()),
             false => Err(sign_in_for(&self.app, &self.address)),
         }
     }
+}
 
+impl Console {
     /// Requires a fresh sign-in before a user is added to a group that grants a role.
     fn must_be_fresh_to_add_to(&self, group: &str) -> Result<(), Response> {
         if self.view().confers_role(group) { self.must_be_fresh() } else { Ok(()) }

@@ -11,8 +11,8 @@ use symbolon_core::state::{AppProtocol, Client, DenialReason, View};
 use super::apps::{AppIcon, SearchResults, further_clients, is_found, start_of};
 use super::frame::{Frame, Here};
 use super::{Reader, parameter};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{render, with_logos};
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::app_logos;
 use crate::i18n::Words;
 
@@ -20,7 +20,7 @@ use crate::i18n::Words;
 const PAGE: usize = 60;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/my-apps", get(show))
+    Routes::new().route("/ui/my-apps", get(show, Need::SIGNED_IN))
 }
 
 #[derive(Template)]

@@ -13,15 +13,15 @@ use super::Console;
 use super::frame::{Frame, Here};
 use super::people::{in_address, page_of};
 use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Basis, Edit, Snapshot};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, Named};
-use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/people/{name}/rename", get(ask_for_user).post(rename_user))
-        .route("/ui/groups/{name}/rename", get(ask_for_group).post(rename_group))
+        .route("/ui/people/{name}/rename", get(ask_for_user, Need::VIEW).post(rename_user, Need::CHANGE))
+        .route("/ui/groups/{name}/rename", get(ask_for_group, Need::VIEW).post(rename_group, Need::CHANGE))
 }
 
 #[derive(Template)]

@@ -84,6 +84,10 @@ pub(in crate::http) fn put<T>(handler: impl Endpoint<T>) -> Methods {
     Methods(Vec::new()).with(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
 }
 
+pub(in crate::http) fn patch<T>(handler: impl Endpoint<T>) -> Methods {
+    Methods(Vec::new()).with(Method::PATCH, MethodRouter::patch, AnyHandler::new(handler))
+}
+
 pub(in crate::http) fn delete<T>(handler: impl Endpoint<T>) -> Methods {
     Methods(Vec::new()).with(Method::DELETE, MethodRouter::delete, AnyHandler::new(handler))
 }
@@ -95,10 +99,6 @@ impl Methods {
 
     pub(in crate::http) fn put<T>(self, handler: impl Endpoint<T>) -> Methods {
         self.with(Method::PUT, MethodRouter::put, AnyHandler::new(handler))
-    }
-
-    pub(in crate::http) fn patch<T>(self, handler: impl Endpoint<T>) -> Methods {
-        self.with(Method::PATCH, MethodRouter::patch, AnyHandler::new(handler))
     }
 
     pub(in crate::http) fn delete<T>(self, handler: impl Endpoint<T>) -> Methods {

@@ -12,7 +12,7 @@ pub(super) fn request<T: JsonSchema>() -> Value {
 }
 
 /// The schema of a response body. An `Option` is either absent or `null`, depending on how it is serialized.
-pub(super) fn response<T: JsonSchema>() -> Value {
+pub(in crate::http) fn response<T: JsonSchema>() -> Value {
     schema(derive::<T>(Contract::Serialize))
 }
 

@@ -1,19 +1,14 @@
-//! The description of the HTTP interface, as OpenAPI 3.1 and as a page. Each route has a line in a table here, beside
-//! those that follow from tables of the core; a test compares them with what the router answers.
+//! The description of the HTTP interface, as OpenAPI 3.1 and as a page. Admin routes are described where they are
+//! declared. The others have a line in a table here, which a test compares with the router.
 
 mod admin;
-mod api_tokens;
-mod app_passwords;
 mod apps;
-mod configuration;
 mod derived;
-mod import;
 mod keycloak;
 mod operation;
 mod ops;
 mod page;
 mod saml;
-mod settings;
 mod shape;
 
 use std::sync::Arc;
@@ -22,18 +17,15 @@ use axum::extract::State;
 use serde_json::{Value, json};
 use symbolon_core::login::session::cookie_name;
 
-pub(super) use operation::AcceptedInput;
+pub(super) use derived::response;
+pub(super) use operation::{AcceptedInput, Draft, Operation};
+pub(super) use shape::{a, all, sent_name, told_name, whole};
 
 use super::App;
 use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/api/openapi.json", get(show)).route("/api/docs", get(page::show))
-}
-
-/// The query parameters and bodies that the administrators' operations accept.
-pub(super) fn admin_inputs() -> Vec<AcceptedInput> {
-    admin::operations().iter().map(operation::Operation::input).collect()
 }
 
 async fn show(State(app): State<Arc<App>>) -> axum::Json<Value> {

@@ -1,10 +1,12 @@
-//! One operation of the HTTP interface: its line in the tables of this module, and what the document says of it.
+//! One operation of the HTTP interface: its builder, and its entry in the OpenAPI document.
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde_json::{Map, Value, json};
 
-use super::shape::{a, closed, like, schema, text, whole};
+use super::derived::{request, response};
+use super::shape::{a, all, closed, like, schema, text, whole};
 
 const JSON: &str = "application/json";
 /// The content type of forms.
@@ -28,8 +30,11 @@ pub(super) enum AllowedCaller {
     Admin,
 }
 
+/// The description of an admin route. It becomes an [`Operation`] only when a successful response is declared.
+pub(in crate::http) type Draft = Operation<false>;
+
 /// One method at one path.
-pub(super) struct Operation {
+pub(in crate::http) struct Operation<const IS_COMPLETE: bool = true> {
     method: &'static str,
     pub(super) path: String,
     about: String,
@@ -65,17 +70,13 @@ pub(super) fn put(path: &str, about: &str) -> Operation {
     Operation::new("put", path, about)
 }
 
-pub(super) fn patch(path: &str, about: &str) -> Operation {
-    Operation::new("patch", path, about)
-}
-
 pub(super) fn delete(path: &str, about: &str) -> Operation {
     Operation::new("delete", path, about)
 }
 
-impl Operation {
-    fn new(method: &'static str, path: &str, about: &str) -> Operation {
-        let operation = Operation {
+impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
+    fn new(method: &'static str, path: &str, about: &str) -> Self {
+        let operation = Self {
             method,
             path: path.to_owned(),
             about: about.to_owned(),
@@ -95,10 +96,24 @@ impl Operation {
         Operation { parameters, ..operation }
     }
 
+    pub(in crate::http) fn for_admins(method: &'static str, path: &str) -> Self {
+        Self::new(method, path, "").by(AllowedCaller::Admin)
+    }
+
+    /// Sets the summary.
+    pub(in crate::http) fn about(self, summary: &str) -> Self {
+        Operation { about: summary.to_owned(), ..self }
+    }
+
+    fn complete(self) -> Operation {
+        let Operation { method, path, about, caller, error, parameters, takes, answers } = self;
+        Operation { method, path, about, caller, error, parameters, takes, answers }
+    }
+
     /// Sets who may call the operation, and adds the errors that other callers get.
-    pub(super) fn by(self, caller: AllowedCaller) -> Operation {
+    pub(super) fn by(self, caller: AllowedCaller) -> Self {
         let changes = self.method != "get";
-        let operation = Operation { caller, ..self };
+        let operation = Self { caller, ..self };
         match caller {
             AllowedCaller::Anybody => operation,
             AllowedCaller::Client | AllowedCaller::Token | AllowedCaller::TokenOrAnybody => {
@@ -111,12 +126,12 @@ impl Operation {
     }
 
     /// Makes the operation use OAuth 2.0 errors. Must be called before the methods that add errors.
-    pub(super) fn of_oauth(self) -> Operation {
+    pub(super) fn of_oauth(self) -> Self {
         Operation { error: "OAuthError", ..self }
     }
 
     /// Parameters of the query string: name, meaning, and an example. A name that ends in `?` may be missing.
-    pub(super) fn asks(mut self, parameters: &[(&str, &str, Value)]) -> Operation {
+    pub(in crate::http) fn asks(mut self, parameters: &[(&str, &str, Value)]) -> Self {
         self.parameters.extend(parameters.iter().map(|(name, about, example)| {
             json!({
                 "name": name.trim_end_matches('?'),
@@ -130,46 +145,59 @@ impl Operation {
     }
 
     /// Takes a body of this content type. `like` gives its schema; `example` is for people, who can send it as it is.
-    pub(super) fn takes(self, content_type: &'static str, like: Value, example: Value) -> Operation {
+    pub(in crate::http) fn takes(self, content_type: &'static str, like: Value, example: Value) -> Self {
         Operation { takes: Some((content_type, like, example)), ..self }
     }
 
     /// Declares a JSON request body, and adds the errors of parsing it.
-    pub(super) fn json(self, like: Value, example: Value) -> Operation {
+    pub(in crate::http) fn json(self, like: Value, example: Value) -> Self {
         self.takes(JSON, like, example).fails(&[400, 408, 413, 415])
     }
 
+    /// Declares a JSON request body of the type `T`.
+    pub(in crate::http) fn body<T: JsonSchema>(self, example: Value) -> Self {
+        self.json(request::<T>(), example)
+    }
+
     /// Declares a form request body, and adds the errors of parsing it.
-    pub(super) fn form(self, like: Value, example: Value) -> Operation {
+    pub(super) fn form(self, like: Value, example: Value) -> Self {
         self.takes(FORM, like, example).fails(&[400, 408, 413, 415])
     }
 
     /// Answers with JSON like this.
-    pub(super) fn gives(self, status: u16, example: Value) -> Operation {
+    pub(in crate::http) fn gives(self, status: u16, example: Value) -> Operation {
         self.gives_as(status, JSON, example)
     }
 
+    /// Declares a JSON response of the type `T`.
+    pub(in crate::http) fn returns<T: JsonSchema>(self, status: u16) -> Operation {
+        self.gives(status, response::<T>())
+    }
+
     /// Declares a response with the given content type.
-    pub(super) fn gives_as(mut self, status: u16, content_type: &str, example: Value) -> Operation {
+    pub(in crate::http) fn gives_as(mut self, status: u16, content_type: &str, example: Value) -> Operation {
         let content = json!({ "schema": like(&example) });
         self.answers.entry(status).or_default().insert(content_type.to_owned(), content);
-        self
+        self.complete()
     }
 
     /// Answers without a body.
-    pub(super) fn says(mut self, statuses: &[u16]) -> Operation {
+    pub(in crate::http) fn says(mut self, statuses: &[u16]) -> Operation {
         self.answers.extend(statuses.iter().map(|status| (*status, Map::new())));
-        self
+        self.complete()
     }
 
     /// Answers with an error.
-    pub(super) fn fails(self, statuses: &[u16]) -> Operation {
-        let error = self.error;
-        statuses.iter().fold(self, |operation, status| operation.gives(*status, a(error)))
+    pub(in crate::http) fn fails(mut self, statuses: &[u16]) -> Self {
+        let content = json!({ "schema": like(&a(self.error)) });
+        for status in statuses {
+            self.answers.entry(*status).or_default().insert(JSON.to_owned(), content.clone());
+        }
+        self
     }
 
     /// Marks the operation as a change. Callers may choose how many nodes must hold it before the answer.
-    pub(super) fn waits(self) -> Operation {
+    pub(in crate::http) fn waits(self) -> Self {
         let holders =
             "Number of peers that must store the change before the node responds: a number, `majority` or `all`.";
         let time = "Maximum time to wait for replication, up to 60000. The response lists the peers that stored the \
@@ -181,18 +209,23 @@ impl Operation {
         .fails(&[400])
     }
 
+    /// A change whose response has the fields of `result` and of a receipt.
+    pub(in crate::http) fn with_receipt(self, status: u16, result: Value) -> Operation {
+        self.waits().gives(status, all(&[result, a("Receipt")]))
+    }
+
     /// A change whose answer is empty, or says which nodes hold the change if the caller asked for that.
-    pub(super) fn done(self) -> Operation {
+    pub(in crate::http) fn done(self) -> Operation {
         self.waits().gives(200, a("Receipt")).says(&[204])
     }
 
     /// Marks the operation as returning one page of a sorted collection, as a list in the field `name`.
-    pub(super) fn paged(self, name: &str, entry: Value) -> Operation {
+    pub(in crate::http) fn paged(self, name: &str, entry: Value) -> Operation {
         self.paged_by_default(100, name, entry)
     }
 
     /// Like [`Operation::paged`], with another default for `limit`.
-    pub(super) fn paged_by_default(self, default_limit: usize, name: &str, entry: Value) -> Operation {
+    pub(in crate::http) fn paged_by_default(self, default_limit: usize, name: &str, entry: Value) -> Operation {
         let limit = &format!("Maximum number of results. The default is {default_limit} and the limit is 1000.");
         let next = schema(json!({ "type": "string", "description": NEXT_PAGE }));
         self.asks(&[
@@ -203,7 +236,7 @@ impl Operation {
     }
 
     /// The query parameters and the body that the operation accepts.
-    pub(super) fn input(&self) -> AcceptedInput {
+    pub(in crate::http) fn input(&self) -> AcceptedInput {
         let query = self.parameters.iter().filter(|parameter| parameter["in"] == "query");
         let parameters = query.filter_map(|parameter| parameter["name"].as_str()).map(str::to_owned).collect();
         AcceptedInput { method: self.method, path: self.path.clone(), parameters, has_body: self.takes.is_some() }

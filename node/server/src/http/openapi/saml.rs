@@ -1,12 +1,8 @@
-//! The operations of the SAML identity provider, and those that manage its certificates.
+//! The operations of the SAML identity provider.
 
 use serde_json::json;
-use symbolon_api::saml::SamlCertificateInfo;
 
-use super::derived::response;
-use super::operation::AllowedCaller::Admin;
-use super::operation::{FORM, Operation, delete, get, post, put};
-use super::shape::{a, all};
+use super::operation::{FORM, Operation, get, post};
 
 const HTML: &str = "text/html";
 
@@ -37,26 +33,4 @@ pub(super) fn identity_provider() -> Vec<Operation> {
         signing_in(get("/saml/{id}/login", "Starts an IdP-initiated sign-in.").asks(&[relay_state])),
         signing_in(get("/saml/{id}/continue", "Continues a sign-in. Only Symbolon redirects browsers to it.")),
     ]
-}
-
-pub(super) fn certificates() -> Vec<Operation> {
-    let (list, of_app) = ("/api/admin/saml-certificates", "/api/admin/clients/{id}/certificates/{certificate}");
-    let changes = [
-        delete("/api/admin/saml-certificates/{id}", "Deletes a SAML certificate that no app uses."),
-        put("/api/admin/saml-certificates/{id}/compromised", "Marks a SAML certificate as compromised, permanently."),
-        put(of_app, "Adds a second certificate to a SAML app's metadata."),
-        delete(of_app, "Removes the second certificate from a SAML app's metadata."),
-        post(&format!("{of_app}/activate"), "Signs a SAML app's responses with this certificate."),
-    ];
-    let mut operations = vec![
-        get(list, "Lists the SAML certificates, with the apps that use them.")
-            .by(Admin)
-            .paged("certificates", response::<SamlCertificateInfo>()),
-        post(list, "Creates a SAML certificate. New apps use it, and existing apps keep theirs.")
-            .by(Admin)
-            .waits()
-            .gives(201, all(&[response::<SamlCertificateInfo>(), a("Receipt")])),
-    ];
-    operations.extend(changes.map(|operation| operation.by(Admin).fails(&[404]).done()));
-    operations
 }

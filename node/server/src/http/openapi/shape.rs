@@ -48,12 +48,12 @@ pub(super) fn schema(schema: Value) -> Value {
 }
 
 /// A value of a named schema, see [`named`].
-pub(super) fn a(name: &str) -> Value {
+pub(in crate::http) fn a(name: &str) -> Value {
     schema(json!({ "$ref": format!("#/components/schemas/{name}") }))
 }
 
 /// An object with the fields of all the examples.
-pub(super) fn all(examples: &[Value]) -> Value {
+pub(in crate::http) fn all(examples: &[Value]) -> Value {
     schema(json!({ "allOf": examples.iter().map(like).collect::<Vec<_>>() }))
 }
 
@@ -63,7 +63,7 @@ pub(super) fn maybe(example: &Value) -> Value {
 }
 
 /// A whole number within these bounds, both included.
-pub(super) fn whole(least: i64, most: u64) -> Value {
+pub(in crate::http) fn whole(least: i64, most: u64) -> Value {
     schema(json!({ "type": "integer", "minimum": least, "maximum": most }))
 }
 
@@ -172,12 +172,12 @@ pub(super) fn named() -> Value {
 }
 
 /// The name of the schema for requests about a plain collection.
-pub(super) fn sent_name(noun: &str) -> String {
+pub(in crate::http) fn sent_name(noun: &str) -> String {
     format!("{}Profile", told_name(noun))
 }
 
 /// The name of the schema for answers about a plain collection: `exchange-rule` is `ExchangeRule`.
-pub(super) fn told_name(noun: &str) -> String {
+pub(in crate::http) fn told_name(noun: &str) -> String {
     let words = noun.split(['-', '_', ' ']);
     words
         .map(|word| word.chars().take(1).flat_map(char::to_uppercase).chain(word.chars().skip(1)).collect::<String>())

@@ -24,10 +24,10 @@ use crate::http::admin::rule_of;
 use crate::http::console::line::url_safe;
 use crate::http::console::parameter;
 use crate::http::console::people::{UserMatch, meant};
+use crate::http::console::routing::{Need, Routes, get, post};
 use crate::http::edit_form::{self, Basis, Edit, FieldKind, Shown, Snapshot};
 use crate::http::login::people::{again, go, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
-use crate::http::middleware::routing::{Routes, get, post};
 use crate::i18n::{Texts, Words};
 use crate::recipes::roles::admitted_groups;
 
@@ -40,10 +40,10 @@ const FIELDS: [(&str, &str); 2] = [("for", "groups"), ("user", "user")];
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/apps/{id}/access", get(show).post(edit))
-        .route("/ui/apps/{id}/use", get(show_app).post(set_use))
-        .route("/ui/apps/{id}/access/denied", post(deny))
-        .route("/ui/apps/{id}/access/allowed", post(allow))
+        .route("/ui/apps/{id}/access", get(show, Need::VIEW).post(edit, Need::CHANGE))
+        .route("/ui/apps/{id}/use", get(show_app, Need::VIEW).post(set_use, Need::CHANGE))
+        .route("/ui/apps/{id}/access/denied", post(deny, Need::CHANGE))
+        .route("/ui/apps/{id}/access/allowed", post(allow, Need::CHANGE))
 }
 
 #[derive(Template)]

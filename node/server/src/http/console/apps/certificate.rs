@@ -14,13 +14,13 @@ use super::start::segment;
 use super::{Console, Frame, Here};
 use crate::http::ApiError;
 use crate::http::admin::saml::describe;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::{Texts, Words};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/certificate", get(show).post(submit))
+    Routes::new().route("/ui/apps/{id}/certificate", get(show, Need::VIEW).post(submit, Need::CHANGE.fresh()))
 }
 
 #[derive(Template)]
@@ -91,9 +91,6 @@ async fn show(console: Console, Named(id): Named, RawQuery(query): RawQuery) -> 
 }
 
 async fn submit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
-    if let Err(sign_in) = console.must_be_fresh() {
-        return Ok(sign_in);
-    }
     if console.view().app_using(AppProtocol::Saml, &id).is_none() {
         return Ok(none(&console));
     }

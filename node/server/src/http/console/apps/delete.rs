@@ -10,13 +10,13 @@ use super::settings::{none, recipe_of};
 use super::start::segment;
 use super::{Console, Frame, Here};
 use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, Named, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::recipes::wanted::of_suffix;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/delete", get(ask).post(delete))
+    Routes::new().route("/ui/apps/{id}/delete", get(ask, Need::VIEW).post(delete, Need::CHANGE))
 }
 
 #[derive(Template)]

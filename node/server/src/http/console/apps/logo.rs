@@ -9,12 +9,12 @@ use symbolon_core::state::{Client, MAX_APP_LOGO_BYTES};
 use super::settings::none;
 use super::start::segment;
 use super::{Console, one};
+use crate::http::console::routing::{Need, Routes, post};
 use crate::http::middleware::read::{self, Named, Wait};
-use crate::http::middleware::routing::{Routes, post};
 use crate::setup::branding::Logo;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/logo", post(submit))
+    Routes::new().route("/ui/apps/{id}/logo", post(submit, Need::CHANGE))
 }
 
 async fn submit(console: Console, Named(id): Named, request: Request) -> Response {

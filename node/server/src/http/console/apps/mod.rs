@@ -33,8 +33,8 @@ use self::start::{place, segment};
 use super::frame::{Frame, Here};
 use super::{Console, parameter};
 use crate::http::account::shown_day;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{letter_of, render};
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::app_logos;
 use crate::i18n::{Texts, Words};
 use crate::recipes::known;
@@ -53,7 +53,7 @@ const DEVICE_CODE: &str = "urn:ietf:params:oauth:grant-type:device_code";
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/apps", get(list))
+        .route("/ui/apps", get(list, Need::VIEW))
         .merge(new::routes())
         .merge(protocol_new::routes())
         .merge(one::routes())

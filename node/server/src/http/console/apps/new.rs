@@ -19,9 +19,9 @@ use super::{AppIcon, AppKind, Console, Frame, Here};
 use crate::http::ApiError;
 use crate::http::console::parameter;
 use crate::http::console::people::{TYPED, fresh_with};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, FormFields, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::app_logos;
 use crate::i18n::{Texts, Words};
 use crate::recipes::wanted::{WantedApp, of_suffix, origin, slug, with_defaults};
@@ -31,7 +31,7 @@ use crate::recipes::{Addresses, Recipe, Values, all_known, known};
 const OTHER: &str = "none";
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/new", get(choose).post(connect))
+    Routes::new().route("/ui/apps/new", get(choose, Need::VIEW).post(connect, Need::CHANGE))
 }
 
 /// The page that lists the apps for which a recipe exists.

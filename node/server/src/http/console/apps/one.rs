@@ -21,10 +21,10 @@ use super::{AppIcon, AppKind, Console, Frame, Here, access, proof};
 use crate::http::ApiError;
 use crate::http::account::shown_day;
 use crate::http::console::parameter;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Basis, Edit, FieldKind, Snapshot};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, FormFields, Named};
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::app_logos;
 use crate::i18n::Words;
 
@@ -44,8 +44,8 @@ const FIELDS: [(&str, &str); 6] = [
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/apps/{id}", get(show).post(edit))
-        .route("/ui/apps/{id}/people", get(show).post(people::end))
+        .route("/ui/apps/{id}", get(show, Need::VIEW).post(edit, Need::CHANGE))
+        .route("/ui/apps/{id}/people", get(show, Need::VIEW).post(people::end, Need::CHANGE))
 }
 
 #[derive(Template)]

@@ -14,9 +14,9 @@ use super::{AppIcon, AppKind, Console, Frame, Here};
 use crate::http::ApiError;
 use crate::http::console::parameter;
 use crate::http::console::people::{TYPED, fresh_with};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::go;
 use crate::http::middleware::read::{self, FormFields, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::{Texts, Words};
 use crate::recipes::protocols::{AppRequest, NewApp, ProtocolRecipe, all_recipes, find_recipe};
 use crate::recipes::wanted::slug;
@@ -24,7 +24,7 @@ use crate::recipes::wanted::slug;
 const PATH: &str = "/ui/apps/new/protocol";
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(PATH, get(show).post(submit))
+    Routes::new().route(PATH, get(show, Need::VIEW).post(submit, Need::CHANGE))
 }
 
 /// A protocol, and optionally one of its recipes.

@@ -11,12 +11,12 @@ use super::settings::{Occasion, SettingsSource, none, saved, show, values_of};
 use super::start::segment;
 use super::{Console, Frame, Here};
 use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{not_now, render, tell};
 use crate::http::middleware::read::{self, Named, Wait};
-use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/secret", get(ask).post(replace))
+    Routes::new().route("/ui/apps/{id}/secret", get(ask, Need::VIEW).post(replace, Need::CHANGE.fresh()))
 }
 
 #[derive(Template)]
@@ -52,9 +52,6 @@ fn has_none(console: &Console, (id, client): (&str, &Client), status: StatusCode
 }
 
 async fn replace(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
-    if let Err(sign_in) = console.must_be_fresh() {
-        return Ok(sign_in);
-    }
     let form = read::form(request.into_body()).await?;
     let view = console.view();
     if let Some(client) = view.get::<Client>(&id).filter(|client| !client.auth_method.has_secret()) {

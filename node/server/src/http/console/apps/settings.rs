@@ -20,17 +20,17 @@ use crate::http::apps::private_ca;
 use crate::http::console::held::confirmation_query;
 use crate::http::console::line::url_safe;
 use crate::http::console::people::why;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::console::{address, parameter};
 use crate::http::login::people::{render, tell};
 use crate::http::middleware::read::Named;
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::ops::authority;
 use crate::i18n::{Texts, Words};
 use crate::recipes::values::{self, NO_SECRET, general, left_out, random};
 use crate::recipes::{EMAIL_VERIFIED, FilledSetting, Filling, Recipe, Role, Values, known, lacks_claim};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/settings", get(again))
+    Routes::new().route("/ui/apps/{id}/settings", get(again, Need::VIEW))
 }
 
 /// Why somebody sees the settings.

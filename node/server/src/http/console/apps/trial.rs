@@ -24,10 +24,10 @@ use crate::http::admin::trails::{self, TrailRequest};
 use crate::http::console::line::{Refusal, barred_in_words};
 use crate::http::console::parameter;
 use crate::http::console::people::why;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Edit};
 use crate::http::login::people::{go, render};
 use crate::http::middleware::read::{self, Named};
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::Words;
 
 /// Lines that are looked through.
@@ -38,7 +38,7 @@ const HOUR_MS: u64 = 3_600_000;
 const STEPS: [&str; 4] = [Authorize::NAME, PushRequest::NAME, AuthorizeDevice::NAME, IssueToken::NAME];
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/apps/{id}/trial", get(show).post(mend))
+    Routes::new().route("/ui/apps/{id}/trial", get(show, Need::VIEW).post(mend, Need::CHANGE))
 }
 
 #[derive(Template)]

@@ -14,9 +14,9 @@ use tokio::sync::watch;
 
 use super::event;
 use crate::http::console::Console;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::console::steps::Steps;
 use crate::http::login::session::open;
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::pages::Pages;
 use crate::runtime::shutdown::stopped;
 
@@ -26,7 +26,7 @@ const JUDGED_EVERY_MS: u64 = 1_000;
 const UNBUFFERED: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/events", get(events))
+    Routes::new().route("/ui/events", get(events, Need::VIEW))
 }
 
 /// Opens the event stream. An unauthorized reader gets a closing event, so the page reloads and leads to the sign-in.

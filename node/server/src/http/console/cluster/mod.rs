@@ -27,7 +27,7 @@ use self::history::{History, Sample};
 use self::latest::Latest;
 use self::probes::Probes;
 use super::line::Teller;
-use crate::http::middleware::routing::Routes;
+use crate::http::console::routing::Routes;
 use crate::http::pages::Site;
 use crate::http::{App, ops};
 use crate::i18n::Texts;

@@ -21,20 +21,20 @@ use crate::http::admin::node_name::name_or_id;
 use crate::http::console::apps::is_loopback;
 use crate::http::console::frame::{Frame, Here};
 use crate::http::console::held::{self, Held};
+use crate::http::console::routing::{Need, Routes, get, post};
 use crate::http::console::{Console, parameter};
 use crate::http::login::people::{again, render, stop};
 use crate::http::middleware::read::Wait;
-use crate::http::middleware::routing::{Routes, get, post};
 use crate::http::peer::join;
 use crate::i18n::{Texts, Words};
 use crate::setup::own_command::Installed;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/nodes", get(list))
-        .route("/ui/nodes/invite", get(ask).post(invite))
-        .route("/ui/nodes/invitations/{id}/revoke", post(revoke))
-        .route("/ui/nodes/{id}/expel", get(expel))
+        .route("/ui/nodes", get(list, Need::VIEW))
+        .route("/ui/nodes/invite", get(ask, Need::VIEW).post(invite, Need::CHANGE.fresh()))
+        .route("/ui/nodes/invitations/{id}/revoke", post(revoke, Need::CHANGE))
+        .route("/ui/nodes/{id}/expel", get(expel, Need::VIEW))
 }
 
 #[derive(Template)]
@@ -215,7 +215,6 @@ fn invite_page(console: &Console, has_key: bool) -> InvitePage {
 
 /// Creates an invitation in the same way as `symbolon node invite`.
 async fn invite(console: Console) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     let page = invite_page(&console, true);
     Ok(match console.change(Invite, &Wait::default().or_soon()).await {
         Ok((invitation, receipt)) => {

@@ -15,8 +15,8 @@ use crate::http::admin::issuer_url;
 use crate::http::admin::node_name::name_or_id;
 use crate::http::console::Console;
 use crate::http::console::frame::{Frame, Here};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::render;
-use crate::http::middleware::routing::{Routes, get};
 use crate::http::{App, ops};
 use crate::i18n::{Texts, Words};
 
@@ -30,7 +30,7 @@ const MAX_COMING: usize = 5;
 const COUNTED: usize = 1000;
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/overview", get(show))
+    Routes::new().route("/ui/overview", get(show, Need::VIEW))
 }
 
 #[derive(Template)]

@@ -6,11 +6,11 @@ use axum::response::Response;
 use super::Drawn;
 use crate::http::console::Console;
 use crate::http::console::frame::{Frame, Here};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::render;
-use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route("/ui/nodes/replication", get(show))
+    Routes::new().route("/ui/nodes/replication", get(show, Need::VIEW))
 }
 
 #[derive(Template)]

@@ -10,8 +10,6 @@ use crate::http::admin::{Admin, app_passwords};
 use crate::http::login::people::go;
 use crate::http::middleware::read::{self, Named, Wait};
 
-pub(super) const ROUTE: &str = "/ui/people/{name}/app-passwords";
-
 pub(super) async fn revoke(console: Console, Named(name): Named, request: Request) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let id = form.get("all").is_none().then(|| form.get("revoke").unwrap_or_default().to_owned());

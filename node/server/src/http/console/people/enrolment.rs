@@ -12,12 +12,10 @@ use crate::http::login::people::{again, render};
 use crate::http::middleware::read::Named;
 
 pub(super) async fn ask(console: Console, Named(name): Named) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     Ok(render(&question(&console, &name, String::new())?))
 }
 
 pub(super) async fn make(console: Console, Named(name): Named) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     match enrolment_link_for(&console.app, Admin::of(&console.session), &name).await {
         Ok(made) => Ok(link::show(&console, &name, &made, None)),
         Err(error) if error.status == 400 => {

@@ -20,9 +20,9 @@ use super::super::{Console, parameter};
 use super::import_pages::{PreviewPage, ResultPage};
 use crate::http::ApiError;
 use crate::http::admin::{Admin, import};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{render, sign_in_for};
 use crate::http::middleware::read::{self, FormFields};
-use crate::http::middleware::routing::{Routes, get};
 
 const PAGE: &str = "/ui/import";
 /// The limits keep an import short enough for one request. `symbolon import` accepts much more.
@@ -39,7 +39,9 @@ const EXAMPLE: &str = concat!(
 );
 
 pub(super) fn routes() -> Routes {
-    Routes::new().route(PAGE, get(ask).post(submit)).route("/ui/import/example.csv", get(example))
+    Routes::new()
+        .route(PAGE, get(ask, Need::VIEW.fresh()).post(submit, Need::CHANGE))
+        .route("/ui/import/example.csv", get(example, Need::VIEW))
 }
 
 #[derive(Template)]
@@ -56,7 +58,6 @@ impl UploadPage {
 }
 
 async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     let was_interrupted = parameter(&query.unwrap_or_default(), "again").is_some();
     let problem = if was_interrupted { console.app.text.import.expired().plain() } else { String::new() };
     Ok(render(&UploadPage { frame: console.frame(Here::People, ""), problem }))

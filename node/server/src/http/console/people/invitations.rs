@@ -23,9 +23,9 @@ use super::invite::{Choice, choices};
 use super::{FormProblem, TYPED, fresh_with, page_of};
 use crate::http::ApiError;
 use crate::http::admin::invitations::describe;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{MAX_BYTES, again, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::Words;
 
 const LIST: &str = "/ui/invitations";
@@ -34,9 +34,9 @@ const DAY_S: u64 = 24 * 3600;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route(LIST, get(list))
-        .route(NEW, get(ask).post(create))
-        .route("/ui/invitations/{id}/revoke", get(confirm).post(revoke))
+        .route(LIST, get(list, Need::VIEW))
+        .route(NEW, get(ask, Need::VIEW.fresh()).post(create, Need::CHANGE))
+        .route("/ui/invitations/{id}/revoke", get(confirm, Need::VIEW).post(revoke, Need::CHANGE))
 }
 
 #[derive(Template)]
@@ -157,7 +157,6 @@ fn form_page<'a>(console: &Console, view: &'a View, typed: InvitationForm, probl
 
 /// The form, with the entries from before a repeated sign-in if there are any.
 async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     let typed = parameter(&query.unwrap_or_default(), TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
     Ok(render(&form_page(&console, &console.view(), typed, FormProblem::default())))

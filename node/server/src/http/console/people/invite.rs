@@ -77,7 +77,6 @@ impl InvitationForm {
 /// The form, perhaps as it was filled in before the administrator signed in anew.
 pub(super) async fn ask(console: Console, RawQuery(query): RawQuery) -> Result<Response, Response> {
     let query = query.unwrap_or_default();
-    console.must_be_fresh()?;
     let typed = parameter(&query, TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let mut typed = typed.map(|form| InvitationForm::read(&form)).unwrap_or_default();
     // Somebody else may have crafted the URL, so it must not preselect the administrators' group.

@@ -37,13 +37,11 @@ struct NewLinkPage<'a> {
 }
 
 pub(super) async fn ask(console: Console, Named(name): Named) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     judge(&console, &name)?;
     Ok(render(&question(&console, &name, String::new())?))
 }
 
 pub(super) async fn make(console: Console, Named(name): Named) -> Result<Response, Response> {
-    console.must_be_fresh()?;
     let is_new = ways_in(&console, &console.view(), &name).is_empty();
     let purpose = if is_new { LinkPurpose::Invitation } else { LinkPurpose::Reset };
     match link_for(&console.app, Admin::of(&console.session), &name, purpose, true).await {

@@ -18,15 +18,14 @@ pub(super) mod why;
 
 use askama::filters::urlencode_strict;
 use axum::response::{IntoResponse, Response};
-use hyper::Method;
 use symbolon_core::config::Upstream;
 use symbolon_core::state::{Credential, View};
 use symbolon_core::uri;
 
 use super::{Console, Reader};
 use crate::http::ApiError;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::sign_in_for;
-use crate::http::middleware::routing::{Routes, get};
 use crate::i18n::Words;
 
 pub(in crate::http) use self::index::Searches;
@@ -34,38 +33,31 @@ pub(super) use self::meant::{UserMatch, meant};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/people", get(list::list))
+        .route("/ui/people", get(list::list, Need::VIEW_USERS))
         .merge(import::routes())
         .merge(invitations::routes())
-        .route("/ui/people/new", get(invite::ask).post(invite::invite))
-        .route("/ui/people/{name}", get(show::show))
+        .route("/ui/people/new", get(invite::ask, Need::VIEW.fresh()).post(invite::invite, Need::CHANGE))
+        .route("/ui/people/{name}", get(show::show, Need::VIEW_USERS))
         // The trailing slash makes the page of a user called `new` reachable.
-        .route("/ui/people/{name}/", get(show::show))
-        .route("/ui/people/{name}/edit", get(edit::ask).post(edit::save))
-        .route("/ui/people/{name}/groups", get(show::show).post(show::change_groups))
-        .route("/ui/people/{name}/claims", get(show::show).post(show::change_claim))
-        .route("/ui/people/{name}/end", get(show::show).post(show::end_one))
-        .route(app_passwords::ROUTE, get(show::show).post(app_passwords::revoke))
-        .route("/ui/people/{name}/why", get(why::show).post(why::pardon))
-        .route(LINK, get(link::ask).post(link::make))
-        .route("/ui/people/{name}/enrollment-link", get(enrolment::ask).post(enrolment::make))
-        .route("/ui/people/{name}/{act}", get(question::ask).post(question::carry_out))
-}
-
-/// The route that makes an invitation or reset link.
-const LINK: &str = "/ui/people/{name}/link";
-
-/// The pages that helpers see, by their routes.
-const FOR_HELPERS: [&str; 6] =
-    ["/ui/people", "/ui/people/{name}", "/ui/people/{name}/", "/ui/people/{name}/why", LINK, app_passwords::ROUTE];
-
-/// Whether helpers may make this request. They may submit only the forms that make a link and revoke app passwords.
-pub(super) fn is_for_helpers(method: &Method, route: &str) -> bool {
-    match *method {
-        Method::GET | Method::HEAD => FOR_HELPERS.contains(&route),
-        Method::POST => route == LINK || route == app_passwords::ROUTE,
-        _ => false,
-    }
+        .route("/ui/people/{name}/", get(show::show, Need::VIEW_USERS))
+        .route("/ui/people/{name}/edit", get(edit::ask, Need::VIEW).post(edit::save, Need::CHANGE))
+        .route("/ui/people/{name}/groups", get(show::show, Need::VIEW).post(show::change_groups, Need::CHANGE))
+        .route("/ui/people/{name}/claims", get(show::show, Need::VIEW).post(show::change_claim, Need::CHANGE))
+        .route("/ui/people/{name}/end", get(show::show, Need::VIEW).post(show::end_one, Need::CHANGE))
+        .route(
+            "/ui/people/{name}/app-passwords",
+            get(show::show, Need::VIEW_USERS).post(app_passwords::revoke, Need::REVOKE_APP_PASSWORDS),
+        )
+        .route("/ui/people/{name}/why", get(why::show, Need::VIEW_USERS).post(why::pardon, Need::CHANGE))
+        .route(
+            "/ui/people/{name}/link",
+            get(link::ask, Need::CREATE_LINKS.fresh()).post(link::make, Need::CREATE_LINKS.fresh()),
+        )
+        .route(
+            "/ui/people/{name}/enrollment-link",
+            get(enrolment::ask, Need::VIEW.fresh()).post(enrolment::make, Need::CHANGE.fresh()),
+        )
+        .route("/ui/people/{name}/{act}", get(question::ask, Need::VIEW).post(question::carry_out, Need::CHANGE))
 }
 
 pub(super) fn page_of(name: &str) -> String {

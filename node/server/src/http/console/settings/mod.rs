@@ -25,9 +25,9 @@ use self::page::Outcome;
 use super::{Console, parameter};
 use crate::http::ApiError;
 use crate::http::admin::{self, Admin};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Edit};
 use crate::http::middleware::read::{self, FormFields, Wait};
-use crate::http::middleware::routing::{Routes, get};
 use crate::settings::Mode;
 use crate::setup::branding::Logo;
 
@@ -44,7 +44,7 @@ pub(super) fn routes() -> Routes {
             let form = Form::of(area).with_preset(fields.get("preset"));
             submit(&console, &form, &fields, file).await
         };
-        routes.route(area.path(), get(show).post(submit))
+        routes.route(area.path(), get(show, Need::VIEW.fresh()).post(submit, Need::CHANGE))
     });
     routes.merge(providers::routes()).merge(remove::routes())
 }
@@ -75,7 +75,6 @@ fn unread(console: &Console, area: Area, error: ApiError) -> Response {
 
 /// Shows a form. The sign-in is renewed first, because saving requires a recent one.
 async fn show(console: Console, form: Form, query: Option<String>) -> Page {
-    console.must_be_fresh()?;
     let query = query.unwrap_or_default();
     let form = form.with_preset(parameter(&query, "preset").as_deref());
     let section = stored(&console, &console.view(), &form)?;

@@ -17,15 +17,15 @@ use super::presets::{self, PresetCard};
 use super::{Page, stored};
 use crate::http::admin;
 use crate::http::console::frame::{Frame, Here};
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::console::{Console, parameter};
 use crate::http::login::people::render;
 use crate::http::middleware::read::{self, Named};
-use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
-        .route("/ui/settings/providers", get(list).post(add))
-        .route("/ui/settings/providers/{name}", get(show).post(edit))
+        .route("/ui/settings/providers", get(list, Need::VIEW).post(add, Need::CHANGE))
+        .route("/ui/settings/providers/{name}", get(show, Need::VIEW.fresh()).post(edit, Need::CHANGE))
 }
 
 #[derive(Template)]
@@ -118,7 +118,6 @@ pub(super) fn existing(console: &Console, name: String) -> Result<Form, Response
 }
 
 async fn show(console: Console, Named(name): Named) -> Page {
-    console.must_be_fresh()?;
     let form = existing(&console, name)?;
     super::show(console, form, None).await
 }

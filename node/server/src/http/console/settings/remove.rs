@@ -9,29 +9,30 @@ use crate::http::admin::{self, Admin};
 use crate::http::console::Console;
 use crate::http::console::frame::Here;
 use crate::http::console::question::QuestionPage;
+use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{Named, Wait};
-use crate::http::middleware::routing::{Routes, get};
 
 pub(super) fn routes() -> Routes {
     let section = |area| {
         let handler = move |console: Console, method: Method| remove(console, method, Form::of(area));
-        get(handler).post(handler)
+        get(handler, Need::VIEW.fresh()).post(handler, Need::CHANGE.fresh())
     };
     Routes::new()
         .route("/ui/settings/mail/remove", section(Area::Mail))
         .route("/ui/settings/directory/remove", section(Area::Directory))
-        .route("/ui/settings/providers/{name}/remove", get(provider).post(provider))
+        .route(
+            "/ui/settings/providers/{name}/remove",
+            get(provider, Need::VIEW.fresh()).post(provider, Need::CHANGE.fresh()),
+        )
 }
 
 async fn provider(console: Console, method: Method, Named(name): Named) -> Page {
-    console.must_be_fresh()?;
     let form = providers::existing(&console, name)?;
     remove(console, method, form).await
 }
 
 async fn remove(console: Console, method: Method, form: Form) -> Page {
-    console.must_be_fresh()?;
     if method != Method::POST {
         return Ok(render(&question(&console, &form, String::new())));
     }
