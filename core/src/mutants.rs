@@ -33,6 +33,7 @@ pub enum Mutant {
     LatestEditWins,
     DeletionLosesMerge,
     ApplyReversesProtection,
+    ApplyRestoresMembership,
     OwnershipUnguarded,
     SessionNotRechecked,
     LesserCredentialGainsRole,

@@ -7,6 +7,7 @@ use super::objects::{group_fields, identity, profile_fields};
 use super::{DENIED_AT, FieldChange, Fields, Object, apps};
 use crate::admin::{AddUser, EditGroup, EditUser, Password, SetDisabled, SetMembership, merged};
 use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
 use crate::state::{AppDenial, Group, Member, ObjectKind, Profile, status};
 
 /// Whether creating the object requires the node to hash a password.
@@ -70,7 +71,10 @@ fn set_groups(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
     let keys = listed.iter().map(|group| draft.state.group_key(group).to_owned());
     let (wanted, missing): (Names, Names) = keys.partition(|group| draft.state.get::<Group>(group).is_some());
     let current: Names = draft.state.groups_of(draft.key).map(str::to_owned).collect();
-    let (withdrawn, added) = draft.merge_access(&wanted, &current);
+    let (mut withdrawn, added) = draft.merge_access(&wanted, &current);
+    if mutants::on(Mutant::ApplyRestoresMembership) {
+        withdrawn.clear();
+    }
     missing.union(&withdrawn).for_each(|group| draft.note("membership_removed", group));
     added.iter().for_each(|group| draft.note("membership_added", group));
     let result = &(&wanted - &withdrawn) | &added;
