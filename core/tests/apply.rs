@@ -357,14 +357,12 @@ fn export_matches_for_any_configuration_and_differences_need_adoption() {
 }
 
 #[test]
-fn object_that_an_administrator_created_again_is_not_owned() {
+fn user_that_an_administrator_created_again_is_not_owned() {
     let mut world = applied();
     make(&mut world, &DeleteUser { name: "bob".into() });
     make(&mut world, &AddUser { name: "bob".into(), profile: json!({}), groups: [].into(), password: None });
-    make(&mut world, &DeleteGroup { name: "guests".into() });
-    make(&mut world, &EditGroup { name: "guests".into(), fields: json!({}) });
     apply(&mut world, &json!({}), "delete");
-    assert!(world.view.user("bob").is_some() && world.view.get::<Group>("guests").is_some());
+    assert!(world.view.user("bob").is_some());
     assert!(world.view.user("ada").is_none());
 }
 

@@ -6,7 +6,7 @@ use super::patched;
 use crate::ask::{Change, Context, Decided, Decision, Refusal, Revocation};
 use crate::login::exposure;
 use crate::mutants::{self, Mutant};
-use crate::state::{Claimant, Group, Membership, Namespace, ObjectKind, WriteKind};
+use crate::state::{Claimant, Group, Membership, Namespace, WriteKind};
 
 /// Creates a group, or changes the named fields of one.
 #[derive(Debug)]
@@ -54,13 +54,7 @@ impl Decision for EditGroup {
         }
         on.state.claim_name(Namespace::Groups, &self.name, Claimant::Administrator).map_err(Refusal::from)?;
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
-        changes.extend(Change::disown(on.state, ObjectKind::Group, &self.name));
-        // A former group of this name may have been renamed on another node while it was deleted.
-        changes.extend(on.state.alias_cells(Namespace::Groups, &self.name).into_iter().map(Change::Remove));
-        // A former group of this name may have left members: those who were added on another node while it was deleted.
-        if !mutants::on(Mutant::FormerMembersReturn) {
-            changes.extend(on.state.memberships_in(&[&self.name]).map(Change::remove::<Membership>));
-        }
+        changes.extend(Change::clear_former_groups(on.state, &[&self.name]));
         Ok((group, changes))
     }
 }

@@ -6,7 +6,7 @@ use super::key_set::with_key_set;
 use super::{check_patch, merge};
 use crate::ask::{Change, Context, Decided, Decision, Refusal};
 use crate::state::text::check_address;
-use crate::state::{CellId, Kind, Member, ObjectKind, PlainKind, Scope, Value};
+use crate::state::{CellId, Kind, PlainKind, Value};
 
 /// Puts a member of a plain collection, or changes the fields that are named.
 #[derive(Debug)]
@@ -58,13 +58,10 @@ impl Decision for PutPlain {
             None => value,
         };
         let rendered = (plain.render)(&value);
-        let mut changes = match former == Some(&value) {
+        let changes = match former == Some(&value) {
             true => Vec::new(),
             false => vec![Change::Put(CellId::new(self.kind.collection, self.id.as_str()), value)],
         };
-        if former.is_none() && self.kind.collection == Scope::COLLECTION {
-            changes.extend(Change::disown(on.state, ObjectKind::Scope, &self.id));
-        }
         Ok((rendered, changes))
     }
 }

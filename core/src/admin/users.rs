@@ -324,6 +324,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
                 if is_missing && groups.insert(group.to_owned()) {
                     let protected = (group == state.admin_group()).then_some(true);
                     changes.push(Change::put(group, &Group { protected, ..Group::default() })?);
+                    changes.extend(Change::clear_former_groups(state, &[group]));
                 }
                 changes.push(Change::put(Membership::id(&user.name, group), &Membership { sub: Some(sub) })?);
             }

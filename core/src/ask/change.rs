@@ -6,9 +6,10 @@ use super::Refusal;
 use crate::crdt::NodeId;
 use crate::crypto::Secret32;
 use crate::fault::Invalid;
+use crate::mutants::{self, Mutant};
 use crate::state::{
-    CellId, Collection, EntryId, EntryKind, EntryValue, GrantId, Member, ObjectKind, Ownership, PinnedPeer, Profile,
-    Statement, StatementKind, Value, View, status,
+    CellId, Collection, EntryId, EntryKind, EntryValue, GrantId, Member, Membership, Namespace, ObjectKind,
+    Ownership, PinnedPeer, Profile, Statement, StatementKind, Value, View, status,
 };
 use crate::time::Wall;
 
@@ -133,6 +134,13 @@ impl Change {
     /// Removes the ownership records for a name, so that no configuration owns a new object with that name.
     pub fn disown(state: &View, kind: ObjectKind, key: &str) -> Vec<Change> {
         state.ownership_ids(kind, key).into_iter().map(Change::remove::<Ownership>).collect()
+    }
+
+    /// Removes the members and aliases that other nodes added while former groups with these keys were being deleted.
+    pub(crate) fn clear_former_groups(state: &View, keys: &[&str]) -> Vec<Change> {
+        let aliases = keys.iter().flat_map(|key| state.alias_cells(Namespace::Groups, key)).map(Change::Remove);
+        let members = state.memberships_in(keys).filter(|_| !mutants::on(Mutant::FormerMembersReturn));
+        aliases.chain(members.map(Change::remove::<Membership>)).collect()
     }
 
     /// Denies a user, a client or a key. The denial wins over concurrent changes on other nodes.

@@ -32,13 +32,23 @@ impl Replica {
         let view = self.journal.head();
         let users = view.config.users.iter().filter(|user| self.is_importable(user));
         for change in import_users(view, users, self.clock.wall()) {
-            let Change::Put(cell, value) = change else { unreachable!("an import only puts values") };
+            let (cell, value) = match change {
+                Change::Put(cell, value) => (cell, value),
+                Change::Remove(cell) => {
+                    self.remove(cell);
+                    continue;
+                }
+                _ => unreachable!("an import only changes cells"),
+            };
             // The origin dates the import. Of concurrent subject identifiers the earliest wins, so the lowest timestamp
             // would give an import precedence.
             let is_dated = [Origin::COLLECTION, Sub::COLLECTION].contains(&cell.collection);
             match is_dated || !self.supports_recovery() {
                 true => self.write(cell, value),
-                false => self.journal.write(cell, value, Hlc::LOWEST),
+                false => {
+                    self.disown_if_new(&cell);
+                    self.journal.write(cell, value, Hlc::LOWEST);
+                }
             }
         }
         self.record_imports();

@@ -19,12 +19,23 @@ const PURGE_BATCH: usize = 1000;
 impl Replica {
     /// Writes a cell in this replica's name.
     pub(super) fn write(&mut self, key: CellId, value: Value) {
+        self.disown_if_new(&key);
         let value = self.journal.head().with_history(&key, value, self.journal.replica_id());
         self.journal.write(key, value, self.clock.stamp());
     }
 
+    /// Keeps a configuration from owning an object that is about to be created under the name of one that it owned.
+    pub(super) fn disown_if_new(&mut self, key: &CellId) {
+        for record in self.journal.head().inherited_ownership(key) {
+            self.remove(record);
+        }
+    }
+
     /// Removes a cell in this replica's name; false if nothing was live.
     pub(super) fn remove(&mut self, key: CellId) -> bool {
+        if let Some((counter, value)) = self.journal.head().count_deletion(&key) {
+            self.write(counter, value);
+        }
         let (view, stamp) = (self.journal.head(), self.clock.stamp());
         match view.deletion_marker(key.collection) {
             _ if view.value(key.collection, &key.id).is_none() => false,

@@ -4,7 +4,7 @@
 use minicbor::{Decode, Encode};
 
 use super::text::check_name;
-use super::{Collection, Member, Sub};
+use super::{CellId, Client, Collection, Group, Member, Sub, Value, View};
 use crate::fault::Invalid;
 
 /// Records that a user, group, app or scope of a source was imported.
@@ -20,6 +20,10 @@ pub struct ImportMarker {
     /// A hash of the email address, for a user whom the source identifies only by name.
     #[n(2)]
     pub email_hash: Option<u64>,
+    /// How many groups or apps with this key had been deleted, if any. This distinguishes the imported object from a
+    /// later one.
+    #[n(3)]
+    pub deletions: Option<u32>,
 }
 
 impl ImportMarker {
@@ -27,6 +31,31 @@ impl ImportMarker {
     pub fn id(source: &str, kind: &str, identity: &str) -> String {
         let hash = blake3::derive_key("symbolon 2026 import marker", [source, kind, identity].join("\n").as_bytes());
         data_encoding::BASE64URL_NOPAD.encode(&hash[..16])
+    }
+}
+
+/// The ID of the marker that counts the deletions of a key. No source has an empty name.
+fn counter_id(collection: Collection, key: &str) -> String {
+    ImportMarker::id("", &collection.0.to_string(), key)
+}
+
+impl View {
+    /// How many groups or apps with this key were deleted since the cluster's first import, if any.
+    pub(crate) fn deletions(&self, collection: Collection, key: &str) -> Option<u32> {
+        let versions = self.cell(ImportMarker::COLLECTION, &counter_id(collection, key))?.siblings();
+        versions.filter_map(|version| version.value.read::<ImportMarker>()?.deletions).max()
+    }
+
+    /// The write that counts the removal of a cell, if a marker may refer to its object. The markers themselves cannot
+    /// be updated, because they are not indexed by key.
+    pub(crate) fn count_deletion(&self, CellId { collection, id }: &CellId) -> Option<(CellId, Value)> {
+        if ![Group::COLLECTION, Client::COLLECTION].contains(collection) || !self.knows(ImportMarker::COLLECTION) {
+            return None;
+        }
+        self.value(*collection, id).and(self.ids(ImportMarker::COLLECTION, "").next())?;
+        let deletions = Some(self.deletions(*collection, id).unwrap_or_default().saturating_add(1));
+        let counter = Value::of(&ImportMarker { deletions, ..ImportMarker::default() }).ok()?;
+        Some((CellId::of::<ImportMarker>(counter_id(*collection, id)), counter))
     }
 }
 

@@ -6,7 +6,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{CellId, Collection, Member, Value, View, status};
+use super::{CellId, ClusterPolicies, Collection, Group, Member, Scope, Value, View, status};
 use crate::codec;
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Cell, Dot};
@@ -137,6 +137,21 @@ impl View {
     pub fn ownership_ids(&self, kind: ObjectKind, key: &str) -> Vec<&str> {
         let prefix = Ownership::id(kind, key, "");
         self.ids(Ownership::COLLECTION, &prefix).map(|id| &**id).take_while(|id| id.starts_with(&prefix)).collect()
+    }
+
+    /// The records of a former object that would apply to the one that a write to this cell creates. Users, apps and
+    /// the other sections have an identity that prevents this.
+    pub(crate) fn inherited_ownership(&self, cell: &CellId) -> Vec<CellId> {
+        let (kind, key) = match cell.collection {
+            Scope::COLLECTION => (ObjectKind::Scope, &*cell.id),
+            Group::COLLECTION => (ObjectKind::Group, &*cell.id),
+            ClusterPolicies::COLLECTION => (ObjectKind::Settings, "policies"),
+            _ => return Vec::new(),
+        };
+        if self.value(cell.collection, &cell.id).is_some() {
+            return Vec::new();
+        }
+        self.ownership_ids(kind, key).into_iter().map(CellId::of::<Ownership>).collect()
     }
 
     /// The configurations that own the object with this identity. A group, a scope or a section has several owners if

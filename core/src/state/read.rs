@@ -221,7 +221,8 @@ impl View {
     /// The ids of all memberships in these groups, whether the groups exist or not. This reads the memberships of everybody.
     pub fn memberships_in<'a>(&'a self, groups: &'a [&str]) -> impl Iterator<Item = &'a str> {
         let all = self.ids(Membership::COLLECTION, "").take_while(|_| !groups.is_empty()).map(|id| &**id);
-        all.filter(|id| Membership::parse(id).is_some_and(|(_, group)| groups.contains(&group)))
+        let wanted = std::collections::BTreeSet::from_iter(groups.iter().copied());
+        all.filter(move |id| Membership::parse(id).is_some_and(|(_, group)| wanted.contains(group)))
     }
 
     /// Whether a user belongs to a group that exists.

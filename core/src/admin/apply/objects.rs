@@ -20,8 +20,8 @@ pub(super) fn new_key(kind: ObjectKind, typed: &str) -> String {
     if kind == ObjectKind::User { name::form(typed) } else { typed.to_owned() }
 }
 
-/// The identity of an object; `None` if it does not exist. Groups and scopes have an empty one, and creating them
-/// removes the ownership records for their name instead.
+/// The identity of an object; `None` if it does not exist. Groups, scopes and the policies have an empty one, and
+/// creating them removes the ownership records for their name instead.
 pub(super) fn identity(state: &View, kind: ObjectKind, key: &str) -> Option<String> {
     match kind {
         ObjectKind::Scope => state.get::<Scope>(key).map(|_| String::new()),

@@ -12,7 +12,7 @@ use crate::crdt::{Hlc, ReplicaId};
 use crate::fault::Invalid;
 use crate::login::foreign_hash;
 use crate::mutants::{self, Mutant};
-use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, ImportMarker, View};
+use crate::state::{CellId, Client, ClientAuthMethod, ClientSecret, Member, View};
 
 /// The kind of an app's marker.
 pub(super) const KIND: &str = "app";
@@ -91,7 +91,7 @@ impl<'a> Pass<'a> {
             consequences.extend(lost.map(|why| Consequence::SecretLost(why.problem)));
         }
         self.changes.extend(changes);
-        self.mark(KIND, former_id, &ImportMarker { key: Some(id.to_owned()), ..ImportMarker::default() })?;
+        self.mark(KIND, former_id, &self.marker_for(Client::COLLECTION, id))?;
         self.report.apps.created += 1;
         self.notify(&app.location, id, consequences);
         Ok(())

@@ -9,9 +9,7 @@ use crate::admin::merged;
 use crate::ask::Change;
 use crate::state::name::is_same;
 use crate::state::text::check_name;
-use crate::state::{
-    AppRule, Claimant, Client, Group, ImportMarker, Member, Membership, Namespace, Plain, Scope, View,
-};
+use crate::state::{AppRule, Claimant, Client, Group, ImportMarker, Member, Namespace, Plain, Scope, View};
 
 /// The kind of a group's marker.
 pub(super) const KIND: &str = "group";
@@ -78,13 +76,8 @@ impl<'a> Pass<'a> {
             }
             self.check(&group.location, &group.name, outcome);
         }
-        if self.new_groups.is_empty() {
-            return;
-        }
-        // A former group of the same name may have left members, who were added on another node while it was deleted.
-        let is_stale = |id: &str| Membership::parse(id).is_some_and(|(_, group)| self.new_groups.contains(group));
-        let stale = self.on.state.ids(Membership::COLLECTION, "").filter(|id| is_stale(id));
-        self.changes.extend(stale.map(|id| Change::remove::<Membership>(id)));
+        let created = Vec::from_iter(self.new_groups.iter().map(String::as_str));
+        self.changes.extend(Change::clear_former_groups(self.on.state, &created));
     }
 
     fn add_group(&mut self, record: &'a GroupRecord, named_by: &AppsByGroup<'_>) -> Result<(), Problem> {
@@ -114,7 +107,7 @@ impl<'a> Pass<'a> {
             self.notify(&record.location, key, apps.map(|id| Consequence::GroupOpensApp(id.clone())).collect());
         }
         self.groups.insert(name, Target::Group(key.to_owned()));
-        self.mark(KIND, name, &ImportMarker { key: Some(key.to_owned()), ..ImportMarker::default() })
+        self.mark(KIND, name, &self.marker_for(Group::COLLECTION, key))
     }
 
     /// Only a mapping joins an existing group, and the names of roles are reserved even if their groups do not exist.
@@ -148,7 +141,6 @@ impl<'a> Pass<'a> {
             group.protected = Some(true);
         }
         self.changes.push(Change::put(key, &group)?);
-        self.changes.extend(state.alias_cells(Namespace::Groups, key).into_iter().map(Change::Remove));
         self.new_groups.insert(key.to_owned());
         Ok(())
     }
@@ -159,9 +151,13 @@ impl<'a> Pass<'a> {
             return Ok(known.clone());
         }
         let (state, options) = (self.on.state, self.options);
+        // A group that was created again is another group, which only a mapping joins.
+        let mapped = options.groups.map.get(name).map(|mapped| state.group_key(mapped));
+        let is_replaced =
+            |key: &str| mapped != Some(key) && options.was_deleted(state, Group::COLLECTION, KIND, name);
         let target = match options.imported_as(state, KIND, name) {
             _ if options.groups.skip.contains(name) => Target::None,
-            Some(key) if state.get::<Group>(key).is_none() => Target::Deleted(key.to_owned()),
+            Some(key) if state.get::<Group>(key).is_none() || is_replaced(key) => Target::Deleted(key.to_owned()),
             Some(key) if state.confers_role(key) && !options.administrators => Target::WithheldRole(key.to_owned()),
             Some(key) => Target::Group(key.to_owned()),
             None if self.assumes_earlier_batches => {

@@ -23,7 +23,7 @@ use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::config::MAX_IMPORT_BATCH;
 use crate::fault::Invalid;
 use crate::state::text::check_name;
-use crate::state::{ImportMarker, Member, NameFault, View};
+use crate::state::{Collection, ImportMarker, Member, NameFault, View};
 
 /// Writes a batch of records, or nothing if any of them has an error.
 pub struct Import {
@@ -153,6 +153,12 @@ impl Options {
         state.value(ImportMarker::COLLECTION, &self.marker_id(kind, identity)).is_some()
     }
 
+    /// Whether an imported group or app was deleted, even if another one has its name now.
+    fn was_deleted(&self, state: &View, collection: Collection, kind: &str, name: &str) -> bool {
+        let marker = state.get::<ImportMarker>(&self.marker_id(kind, name));
+        marker.is_some_and(|it| it.key.as_ref().is_some_and(|key| state.deletions(collection, key) > it.deletions))
+    }
+
     /// The name that an imported group or app received.
     fn imported_as<'a>(&self, state: &'a View, kind: &str, name: &str) -> Option<&'a str> {
         state.get::<ImportMarker>(&self.marker_id(kind, name))?.key.as_deref()
@@ -163,6 +169,12 @@ impl Pass<'_> {
     fn mark(&mut self, kind: &str, identity: &str, marker: &ImportMarker) -> Result<(), Problem> {
         self.changes.push(Change::put(self.options.marker_id(kind, identity), marker)?);
         Ok(())
+    }
+
+    /// The marker for a group or an app.
+    fn marker_for(&self, collection: Collection, key: &str) -> ImportMarker {
+        let deletions = self.on.state.deletions(collection, key);
+        ImportMarker { key: Some(key.to_owned()), deletions, ..ImportMarker::default() }
     }
 
     /// Reports a record's error, if it has one. `name` is the location of a record that has none.

@@ -94,7 +94,7 @@ impl<'a> Pass<'a> {
         for app in &user.denied_apps {
             self.deny(&name, sub, app)?;
         }
-        let marker = ImportMarker { key: Some(name.clone()), sub: Some(sub), email_hash: None };
+        let marker = ImportMarker { key: Some(name.clone()), sub: Some(sub), ..ImportMarker::default() };
         match &user.sub {
             Some(former) => self.mark(BY_SUB, &SubjectOwner::id(former), &marker)?,
             None => {
@@ -153,7 +153,10 @@ impl<'a> Pass<'a> {
 
     /// Whether an app was or will be imported. A subject for any other app could impersonate one of its users.
     fn is_app_of_source(&self, app: &str) -> bool {
-        self.is_pending_app(app) || self.options.has_marker(self.on.state, apps::KIND, app)
+        let (state, options) = (self.on.state, self.options);
+        self.is_pending_app(app)
+            || options.has_marker(state, apps::KIND, app)
+                && !options.was_deleted(state, Client::COLLECTION, apps::KIND, app)
     }
 
     /// The user's subjects for the selected apps, by their client IDs here.
@@ -177,7 +180,7 @@ impl<'a> Pass<'a> {
     /// Skips a user who was imported before, except for what the source's new apps need to know about them.
     fn repeat_user(&mut self, user: &UserRecord, marker: Option<&ImportMarker>) -> Result<(), Problem> {
         self.report.users.already_imported += 1;
-        let Some(ImportMarker { key: Some(name), sub: Some(sub), email_hash: earlier }) = marker else {
+        let Some(ImportMarker { key: Some(name), sub: Some(sub), email_hash: earlier, .. }) = marker else {
             return Ok(());
         };
         if earlier.zip(email_hash(user)).is_some_and(|(earlier, now)| earlier != now) {

@@ -190,7 +190,12 @@ pub fn members() -> Vec<Vec<u8>> {
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
     let values = values.chain(imported_hashes()).chain(imported_identity());
-    let marker = symbolon_core::state::ImportMarker { key: Some("eva".into()), sub: Some(sub), email_hash: Some(7) };
+    let marker = symbolon_core::state::ImportMarker {
+        key: Some("eva".into()),
+        sub: Some(sub),
+        email_hash: Some(7),
+        deletions: None,
+    };
     values.chain([of(&marker)]).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
 }
 

@@ -94,6 +94,7 @@ procedures! {
     "import-hashes" "an administrator imports hashes, and their first use upgrades them",
     "keep-manual-edits" "a pipeline applies a configuration after an administrator's changes",
     "adopt-objects" "two configurations adopt, move and remove objects",
+    "recreate-objects" "an import and an administrator reuse the names of deleted objects",
     "guard-settings" "a script tests invalid settings and changes a provider's issuer",
     "mistype-forms" "an administrator submits forms with mistakes",
     "use-dpop" "a native app binds its tokens to a key",
