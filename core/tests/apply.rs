@@ -6,7 +6,7 @@ use symbolon_core::admin::*;
 use symbolon_core::ask::{Actor, Change, Context, Known, Outcome, Question, Refusal};
 use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::JwsAlgorithm;
-use symbolon_core::state::{Client, Group, Member, ObjectKind, Ownership, Value};
+use symbolon_core::state::{Client, Exposure, Group, Member, ObjectKind, Ownership, Value};
 
 use crate::oauth_fixture::{NOW, World};
 
@@ -445,7 +445,7 @@ fn protective_changes_stay_until_the_files_edit_the_same_field() {
     );
     make(&mut world, &SetPolicies { values: json!({ "min_password_length": 20 }), replaces: false, author: None });
     make(&mut world, &EditClient { id: "shop".into(), profile: json!({ "redirect_uris": [b, c] }) });
-    assert!(apply(&mut world, &files("old@example.org", 13, &[a, b]), "other").contains(&"field_changed"));
+    assert!(apply(&mut world, &files("old@example.org", 13, &[a, b]), "other").contains(&"replacement_kept"));
     assert_eq!(state(&world), json!(["new@example.org", 20, [b, c]]));
     for (flags, uris) in [("other", &[b, c][..]), ("other overwrite", &[a, b, c])] {
         apply(&mut world, &files("third@example.org", 14, &[a, b, c]), flags);
@@ -460,7 +460,7 @@ fn outside_relaxations_are_reversed_and_do_not_block_edits_to_the_files() {
     apply(&mut world, &files("https://a.example/"), "other");
     let profile = json!({ "audience": ["y"], "token_endpoint_auth_method": "none", "access_token_ttl_s": 3600 });
     make(&mut world, &EditClient { id: "shop".into(), profile });
-    assert_eq!(apply(&mut world, &files("https://b.example/"), "other"), ["field_changed"]);
+    assert_eq!(apply(&mut world, &files("https://b.example/"), "other"), ["replacement_kept"]);
     let app = world.view.get::<Client>("shop").unwrap();
     assert!(app.is_confidential() && app.access_token_ttl_s.is_none());
     assert_eq!(json!([app.audience, app.redirect_uris]), json!([["y"], ["https://b.example/"]]));
@@ -476,10 +476,39 @@ fn first_run_after_an_upgrade_applies_edits_unless_the_object_has_changed() {
         world.put_value(Ownership::COLLECTION, &id, Value::of(&older).unwrap());
         make(&mut world, &EditUser { name: "eva".into(), profile: json!({ "email": outside }), password: None });
         if outside == expected {
-            assert_eq!(plan(&world, &files("b@example.org"), "other").problems.len(), 1);
+            for _ in 0..2 {
+                assert_eq!(apply(&mut world, &files("b@example.org"), "other"), ["current_kept"]);
+            }
         } else {
             apply(&mut world, &files("b@example.org"), "other");
         }
         assert_eq!(world.view.user("eva").unwrap().profile.email.as_deref(), Some(expected));
     }
+}
+
+#[test]
+fn lifetime_set_outside_the_files_stays_only_below_the_default_of_the_node() {
+    for (default_s, outside_s, stays) in [(60, 300, false), (3600, 900, true)] {
+        let mut world = applied();
+        let mut config = (*world.view.config).clone();
+        config.tokens.access_ttl = std::time::Duration::from_secs(default_s);
+        world.view.config = config.into();
+        make(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "access_token_ttl_s": outside_s }) });
+        assert_eq!(apply(&mut world, &files(), "") == ["field_changed"], stays);
+        assert_eq!(world.view.get::<Client>("wiki").unwrap().access_token_ttl_s, stays.then_some(outside_s));
+    }
+}
+
+#[test]
+fn withheld_role_is_noted_until_the_credentials_are_accepted() {
+    let mut world = applied();
+    let (admins, sub) = (world.view.admin_group().to_owned(), world.view.user("bob").map(|user| user.sub));
+    world.put("bob", &Exposure { sub, password: true, ..Exposure::default() });
+    assert!(apply(&mut world, &files(), "").is_empty());
+    let files = with(json!({ format!("group/{admins}"): {}, "user/bob": { "groups": [admins] } }));
+    for _ in 0..2 {
+        assert_eq!(apply(&mut world, &files, ""), ["role_withheld"]);
+    }
+    make(&mut world, &SetMembership { user: "bob".into(), group: admins, belongs: true });
+    assert!(apply(&mut world, &files, "").is_empty());
 }

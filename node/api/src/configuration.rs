@@ -112,8 +112,8 @@ pub struct PlannedStep {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct StepNote {
     /// An administrator's change: `disabled`, `deleted`, `membership_removed`, `membership_added`, `access_removed`,
-    /// `field_changed`, `stricter_kept`, `second_factor_required`, `denied` or
-    /// `secret_rotated`. Otherwise `suspended`, `not_deleted`, `has_members`,
+    /// `field_changed`, `replacement_kept`, `second_factor_required`, `denied` or `secret_rotated`. Otherwise
+    /// `stricter_kept`, `current_kept`, `role_withheld`, `suspended`, `not_deleted`, `has_members`,
     /// `secret_generated`, `secrets_not_compared` or `overridden`.
     pub code: String,
     /// The group, user or secret concerned, if any.

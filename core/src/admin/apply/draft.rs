@@ -121,16 +121,24 @@ impl Draft<'_> {
         let applied = recorded.as_ref().or(current.filter(|_| self.is_unchanged_since_older_run(T::COLLECTION)));
         let is_forced = self.overwrites() || self.is_foreign || mutants::on(Mutant::ApplyReversesProtection);
         let problem = "the files cannot be combined with a change that was made outside them: update the files, or use --overwrite";
-        let result = match current.filter(|current| !is_forced && *current != wanted) {
-            Some(current) => {
-                keep_protective_changes(applied, wanted, current).ok_or_else(|| Invalid::new("conflict", problem))?
-            }
-            None => wanted.clone(),
+        let lifetime_s = self.state.config.tokens.access_ttl.as_secs();
+        let (result, stricter) = match current.filter(|current| !is_forced && *current != wanted) {
+            Some(current) => keep_protective_changes(applied, wanted, current, lifetime_s)
+                .ok_or_else(|| Invalid::new("conflict", problem))?,
+            None => (wanted.clone(), wanted.clone()),
         };
-        let (stated, kept) = (show(wanted), show(&result));
+        let (stated, kept, stricter) = (show(wanted), show(&result), show(&stricter));
         for field in BTreeSet::from_iter(stated.keys().chain(kept.keys())) {
             if stated.get(field) != kept.get(field) {
-                self.note(if applied.is_some() { "field_changed" } else { "stricter_kept" }, field);
+                let code = match (applied.is_some(), kept.get(field) == stricter.get(field)) {
+                    (true, true) => "field_changed",
+                    (true, false) => "replacement_kept",
+                    (false, true) => "stricter_kept",
+                    // The files or an administrator may have made the replacement. The current value grants nothing
+                    // new, whereas the common part of both can be an empty list, which may lift a restriction.
+                    (false, false) => "current_kept",
+                };
+                self.note(code, field);
             }
         }
         if recorded.as_ref() != Some(wanted) && (applied.is_some() || stated == kept) {

@@ -82,6 +82,11 @@ fn set_groups(draft: &mut Draft<'_>, listed: &Names) -> Drafted {
         let (user, belongs) = (draft.key.to_owned(), result.contains(group));
         draft.decide(&SetMembership { user, group: group.clone(), belongs })?;
     }
+    for group in wanted.difference(&withdrawn) {
+        if draft.state.confers_role(group) && draft.state.withholds_role(draft.key, group) {
+            draft.note("role_withheld", group);
+        }
+    }
     Ok(())
 }
 

@@ -96,17 +96,27 @@ fn is_usable<T: Editable>(value: &T, sources: &[&T]) -> bool {
 
 /// The value that a configuration applies. What changed between `applied` and `wanted` takes effect. Elsewhere, the
 /// `current` value stays if it is stricter, or if it is a new key or address.
-/// Returns `None` if the edits and the current value cannot be combined.
-pub(crate) fn keep_protective_changes<T: Editable>(applied: Option<&T>, wanted: &T, current: &T) -> Option<T> {
+///
+/// The second value keeps only what is known to be stricter. Returns `None` if the edits and the current value cannot
+/// be combined.
+pub(crate) fn keep_protective_changes<T: Editable>(
+    applied: Option<&T>,
+    wanted: &T,
+    current: &T,
+    default_lifetime_s: u64,
+) -> Option<(T, T)> {
     let edited = applied.map(|applied| changed_units(applied, wanted)).unwrap_or_default();
-    [Side::Both, Side::Theirs].into_iter().find_map(|otherwise| {
+    let merge = |rivals: Rivals, otherwise: Side| {
         let mut choose = |_: &str, unit| if edited.touch(unit) { Side::Ours } else { otherwise };
-        let Combined { value, has_rivals, .. } = combine(wanted, current, Rivals::Theirs, &mut choose);
-        // Without the last applied value, a replacement in the files looks the same as one outside them.
-        if applied.is_none() && value != combine(wanted, current, Rivals::Ours, &mut |_, _| Side::Both).value {
-            return None;
-        }
+        let (mut value, mut merger) = (wanted.clone(), Merger::new(rivals, &mut choose));
+        merger.default_lifetime_s = default_lifetime_s;
+        value.merge(current, &mut merger);
+        (value, merger.has_rivals)
+    };
+    let kept = [Side::Both, Side::Theirs].into_iter().find_map(|otherwise| {
+        let (value, has_rivals) = merge(Rivals::Theirs, otherwise);
         // An invalid value in the files is reported by the request that stores it.
         (!has_rivals && (is_usable(&value, &[wanted, current]) || wanted.check().is_err())).then_some(value)
-    })
+    })?;
+    Some((kept, merge(Rivals::Ours, Side::Both).0))
 }

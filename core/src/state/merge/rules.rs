@@ -30,6 +30,9 @@ pub(crate) struct Merger<'a> {
     pub(super) conflicts: BTreeSet<String>,
     /// Whether a conflict has no safe result.
     pub(super) has_rivals: bool,
+    /// The lifetime of an app's access tokens if it sets none. Nodes may configure different ones, so concurrent
+    /// edits merge with the built-in default.
+    pub(super) default_lifetime_s: u64,
 }
 
 /// Applies a rule to each field of a struct. Each line has the rule, an optional name, and one or more fields that
@@ -53,7 +56,7 @@ pub(super) use merge_fields;
 
 impl<'a> Merger<'a> {
     pub(super) fn new(rivals: Rivals, choose: &'a mut dyn FnMut(&str, Unit) -> Side) -> Merger<'a> {
-        Merger { choose, rivals, conflicts: BTreeSet::new(), has_rivals: false }
+        Merger { choose, rivals, conflicts: BTreeSet::new(), has_rivals: false, default_lifetime_s: 600 }
     }
 
     /// Merges one unit, and returns true if both sides changed it. Ours is then unchanged.
@@ -114,9 +117,10 @@ impl<'a> Merger<'a> {
         self.ranked(field, ours, theirs, |value| value.map(std::cmp::Reverse));
     }
 
-    /// The lifetime of access tokens. Nodes may configure different defaults, so absence counts as the built-in one.
+    /// The lifetime of access tokens.
     pub(super) fn lifetime(&mut self, field: &str, ours: &mut Option<u32>, theirs: &Option<u32>) {
-        self.ranked(field, ours, theirs, |value| std::cmp::Reverse(value.unwrap_or(600)));
+        let default = self.default_lifetime_s;
+        self.ranked(field, ours, theirs, |value| std::cmp::Reverse(value.map_or(default, u64::from)));
     }
 
     /// Applies a rule without preferring their value, if that is known to be laxer.

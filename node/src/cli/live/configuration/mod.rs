@@ -66,6 +66,7 @@ impl ApplyArgs {
         if !node.json {
             show::line(&report::plan(&configuration.name, &plan))?;
         }
+        report::warnings(&plan).for_each(|warning| eprintln!("symbolon: warning: {warning}"));
         let outcome = self.carry_out(node, &configuration, &plan, has_changes).await;
         if node.json {
             let steps: Vec<_> = plan.steps.iter().filter(|step| report::is_shown(step)).collect();

@@ -12,6 +12,8 @@ use crate::cli::live::show::printable;
 
 /// The most characters shown of a logo, which is in base64.
 const MAX_LOGO_CHARS: usize = 40;
+/// The codes of the notes that are repeated as warnings.
+const WARNINGS: [&str; 5] = ["replacement_kept", "current_kept", "stricter_kept", "suspended", "role_withheld"];
 
 /// Whether the step changes its object, or who owns it.
 pub(super) fn is_change(step: &PlannedStep) -> bool {
@@ -66,11 +68,29 @@ fn note(StepNote { code, subject }: &StepNote) -> String {
         "denied" => format!("denied {subject} access"),
         "secret_rotated" => format!("set a different {subject}"),
         "field_changed" => {
-            return format!("{subject} was restricted or replaced outside these files; --overwrite reverses that");
+            return format!("{subject} was restricted outside these files; --overwrite reverses that");
         }
         "stricter_kept" => {
             return format!(
                 "the current {subject} stays, because the last applied value is unknown; --overwrite applies the files"
+            );
+        }
+        "replacement_kept" => {
+            return format!(
+                "{subject} keeps a value that was set outside these files, and may allow access that they do not; \
+                 review it, then update the files or pass --overwrite"
+            );
+        }
+        "current_kept" => {
+            return format!(
+                "{subject} is not applied, because the last applied value is unknown; the current value may allow \
+                 access that the files do not, so update the files or pass --overwrite"
+            );
+        }
+        "role_withheld" => {
+            return format!(
+                "the role of {subject} is withheld, because a lesser role could have chosen the user's credentials; \
+                 replace them, or accept them with `symbolon group add-member`"
             );
         }
         "suspended" => {
@@ -89,6 +109,14 @@ fn note(StepNote { code, subject }: &StepNote) -> String {
         _ => return format!("{code} {subject}"),
     };
     format!("an administrator {change}; --overwrite reverses that")
+}
+
+/// The notes that require action although the run succeeds, each with its object.
+pub(super) fn warnings(plan: &ConfigurationPlan) -> impl Iterator<Item = String> {
+    plan.steps.iter().flat_map(|step| {
+        let urgent = step.notes.iter().filter(|one| WARNINGS.contains(&one.code.as_str()));
+        urgent.map(move |one| printable(&format!("{} {}: {}", step.kind, step.name, note(one))))
+    })
 }
 
 /// Why the run stops unless the caller allows it.
