@@ -512,3 +512,21 @@ fn withheld_role_is_noted_until_the_credentials_are_accepted() {
     make(&mut world, &SetMembership { user: "bob".into(), group: admins, belongs: true });
     assert!(apply(&mut world, &files, "").is_empty());
 }
+
+#[test]
+fn released_objects_are_unchanged_and_deleted_ones_stay_deleted() {
+    let mut world = applied();
+    let release = |object| apply::ReleaseObjects { configuration: "main".into(), object };
+    make(&mut world, &RenameUser { user: "ada".into(), name: "lovelace".into() });
+    apply(&mut world, &with(json!({ "user/ada": null, "user/lovelace": {} })), "");
+    apply(&mut world, &json!({ "user/eva": {} }), "other");
+    make(&mut world, &DeleteUser { name: "bob".into() });
+    let before = export(&world);
+    make(&mut world, &release(Some((ObjectKind::User, "Lovelace".into()))));
+    assert!(["ada", "lovelace"].iter().all(|name| world.view.ownership_ids(ObjectKind::User, name).is_empty()));
+    assert_eq!(apply::managed_by(&world.view, ObjectKind::App, "wiki"), ["main"]);
+    make(&mut world, &release(None));
+    assert_eq!(apply::managed_by(&world.view, ObjectKind::User, "eva"), ["other"]);
+    assert_eq!(apply(&mut world, &json!({ "user/bob": {} }), "delete"), ["deleted"]);
+    assert_eq!(export(&world), before);
+}

@@ -188,3 +188,31 @@ fn pipeline_plans_applies_exports_and_reverts() {
     apply(&writer, "--yes --allow-mass-removal", 0);
     assert_eq!(pipeline.solo.runs(&["why", "alice", "nas"], "").status.code(), Some(4));
 }
+
+#[test]
+fn release_needs_the_grants_of_its_objects_and_recreated_policies_have_no_owner() {
+    let pipeline = Pipeline::start();
+    let limited = pipeline.token(&["limited", "--role", "admin"]);
+    let writer = pipeline.token(&["writer", "--role", "admin", "--grant", "settings"]);
+    let groups: String = (0..150).map(|number| format!("[groups.g{number}]\n")).collect();
+    pipeline.write("git/groups.toml", &format!("name = 'main'\n{groups}"));
+    pipeline.write(
+        "git/rest.toml",
+        "[users.ada]\nemail = 'a@example.org'\n[settings.policies]\nmin_password_length = 13",
+    );
+    pipeline.run(&writer, "apply git --yes", 0);
+    pipeline.run(&writer, "user set ada email=b@example.org", 0);
+    assert!(pipeline.run(&writer, "apply git --yes", 0).contains("warning: user ada: email"));
+    for (arguments, code) in
+        [("", 2), (" user", 2), (" user ada --all", 2), (" settings policies", 1), (" user ada", 0), (" user ada", 1)]
+    {
+        pipeline.run(&limited, &format!("release main{arguments}"), code);
+    }
+    pipeline.run(&writer, "settings remove policies --yes", 0);
+    pipeline.run(&writer, "settings set policies min_password_length=14", 0);
+    let result: Value = serde_json::from_str(&pipeline.run(&limited, "release main --all --json", 0)).expect("JSON");
+    assert_eq!(result["released"].as_array().map(Vec::len), Some(150));
+    pipeline.run(&writer, "apply git --yes", 2);
+    pipeline.run(&writer, "apply git --yes --adopt", 0);
+    pipeline.run(&writer, "release main settings policies", 0);
+}

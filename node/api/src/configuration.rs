@@ -1,4 +1,4 @@
-//! Declarative configuration, `/api/admin/configuration`: export, plan and apply.
+//! Declarative configuration, `/api/admin/configuration`: export, plan, apply and release.
 
 use std::collections::BTreeMap;
 
@@ -169,4 +169,34 @@ pub struct ApprovedStep {
     pub object: ConfigurationObject,
     /// The digest of the step in the plan.
     pub digest: String,
+}
+
+/// A request to end a configuration's ownership. The objects do not change.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReleaseBody {
+    /// The name of the configuration.
+    pub name: String,
+    /// The object to release. If absent, all objects are released, up to 100 in each request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub object: Option<ObjectName>,
+}
+
+/// Identifies an object that a configuration can manage.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ObjectName {
+    /// `user`, `group`, `scope`, `app` or `settings`.
+    pub kind: String,
+    /// The username, group name, scope, client ID or section name.
+    pub name: String,
+}
+
+/// The result of a release.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ReleasedObjects {
+    /// The objects that the configuration no longer owns.
+    pub released: Vec<ObjectName>,
+    /// Whether the request must be repeated for further objects.
+    pub has_more: bool,
 }

@@ -8,6 +8,7 @@ mod apps;
 mod draft;
 mod objects;
 mod plan;
+mod release;
 mod settings;
 mod step;
 mod users;
@@ -17,8 +18,9 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value as Json, json};
 use zeroize::Zeroizing;
 
-pub use objects::export;
+pub use objects::{export, managed_by};
 pub use plan::plan;
+pub use release::{ReleaseObjects, Released};
 
 use super::SectionUpdate;
 use crate::ask::{Actor, Context, Decided, Decision, Details, Refusal};

@@ -4,7 +4,10 @@ use serde::Serialize;
 use serde_json::{Value as Json, json};
 
 use super::{Fields, apps, settings};
-use crate::state::{ClaimTypes, Claims, Client, Group, ObjectKind, OwnClaims, Profile, Scope, View, name};
+use crate::mutants::{self, Mutant};
+use crate::state::{
+    ClaimTypes, Claims, Client, Group, Member, ObjectKind, OwnClaims, Ownership, Profile, Scope, View, name,
+};
 
 /// The key of the object that has this name, or that would be created with it.
 pub(super) fn key(state: &View, kind: ObjectKind, typed: &str) -> String {
@@ -33,6 +36,21 @@ pub(super) fn identity(state: &View, kind: ObjectKind, key: &str) -> Option<Stri
             None => app.created.0.to_string(),
         }),
     }
+}
+
+/// The names of the configurations that own the object with this key.
+pub fn managed_by(state: &View, kind: ObjectKind, key: &str) -> Vec<String> {
+    identity(state, kind, key).map(|it| state.owners(kind, key, &it).into_keys().collect()).unwrap_or_default()
+}
+
+/// The existing objects that a configuration owns.
+pub(super) fn owned(state: &View, configuration: &str) -> impl Iterator<Item = (ObjectKind, String)> {
+    let records = state.ids(Ownership::COLLECTION, "").filter_map(|id| Ownership::parse(id));
+    let own = records.filter(move |(kind, key, owner)| {
+        (*owner == configuration || mutants::on(Mutant::ApplyIgnoresOwner))
+            && managed_by(state, *kind, key).iter().any(|it| it == owner)
+    });
+    own.map(|(kind, key, _)| (kind, key.to_owned()))
 }
 
 /// The fields of an object, without secrets; `None` if it does not exist.

@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use super::draft::{Names, names};
-use super::objects::{describe, identity, key};
+use super::objects::{describe, identity, key, owned};
 use super::settings::POLICIES;
 use super::{Action, Fields, MAX_OBJECTS, MAX_PROBLEMS, Object, Plan, Problem, Run, apps, step};
 use crate::ask::{Actor, Context, Refusal, Stop};
 use crate::fault::Invalid;
-use crate::mutants::{self, Mutant};
-use crate::state::{Member, ObjectKind, Ownership, View};
+use crate::state::{ObjectKind, View};
 
 /// The scopes that need no definition.
 const STANDARD_SCOPES: [&str; 7] = ["openid", "profile", "email", "address", "phone", "offline_access", "groups"];
@@ -39,7 +38,7 @@ pub fn plan(on: &Context<'_>, run: &Run, objects: &[Object]) -> Result<Plan, Ref
             plan.problems.push(problem(Some(index), object, Refusal::invalid("name", text)));
         }
     }
-    let owned = owned(on.state, &run.configuration);
+    let owned: Keys = owned(on.state, &run.configuration).collect();
     let dropped: Keys = &owned - &listed;
     let removals: Vec<Object> = dropped.iter().map(|(kind, key)| Object::new(*kind, key, None)).collect();
     order.extend(removals.iter().map(|object| (None, object)));
@@ -63,16 +62,6 @@ pub fn plan(on: &Context<'_>, run: &Run, objects: &[Object]) -> Result<Plan, Ref
     }
     plan.mass_removals = mass_removals(&plan, &owned, dropped.len() > 1 && dropped == owned);
     Ok(plan)
-}
-
-/// The existing objects that a configuration owns.
-fn owned(state: &View, configuration: &str) -> Keys {
-    let records = state.ids(Ownership::COLLECTION, "").filter_map(|id| Ownership::parse(id));
-    let own = records.filter(|(kind, key, owner)| {
-        (*owner == configuration || mutants::on(Mutant::ApplyIgnoresOwner))
-            && identity(state, *kind, key).is_some_and(|it| state.owners(*kind, key, &it).contains_key(*owner))
-    });
-    own.map(|(kind, key, _)| (kind, key.to_owned())).collect()
 }
 
 /// Objects are written before those that refer to them, and removed after them. Administrators are appointed before

@@ -218,8 +218,7 @@ impl Draft<'_> {
         let identity = identity(&self.state, kind, self.key);
         self.record.applied.get_or_insert_default();
         let id_of = |name: &str| Ownership::id(kind, name, &run.configuration);
-        let former = before.get::<Ownership>(&self.record_id()).and_then(|it| it.listed_as.as_deref()).map(id_of);
-        let former = former.filter(|id| before.get::<Ownership>(id).is_some_and(|it| it.identity == LISTED_NAME));
+        let former = listed_record_id(before, kind, self.key, &run.configuration);
         let listed = self.record.listed_as.as_deref().filter(|_| identity.is_some()).map(id_of);
         if let Some(id) = former.filter(|id| Some(id) != listed.as_ref()) {
             self.write(Change::remove::<Ownership>(&id))?;
@@ -288,6 +287,13 @@ impl Draft<'_> {
         let needed = permissions_for(self.on.state, changes);
         needed.into_iter().try_for_each(|permission| token.check(permission)).map_err(Refusal::Forbidden)
     }
+}
+
+/// The ID of the second record of a renamed object, if it has one.
+pub(super) fn listed_record_id(state: &View, kind: ObjectKind, key: &str, configuration: &str) -> Option<String> {
+    let record = state.get::<Ownership>(&Ownership::id(kind, key, configuration))?;
+    let id = Ownership::id(kind, record.listed_as.as_deref()?, configuration);
+    state.get::<Ownership>(&id).is_some_and(|it| it.identity == LISTED_NAME).then_some(id)
 }
 
 /// Whether a group has a member who satisfies the condition.

@@ -113,6 +113,8 @@ pub(super) enum LiveCommand {
     Apply(configuration::ApplyArgs),
     /// Write users, groups, scopes, apps and settings to TOML files for `symbolon apply`, without secrets.
     Export(configuration::ExportArgs),
+    /// Stop managing objects with `symbolon apply`, without changing them.
+    Release(configuration::ReleaseArgs),
     /// Test the mail server configuration.
     #[command(subcommand)]
     Mail(mail::MailCommand),
@@ -232,6 +234,7 @@ pub(super) fn run(command: LiveCommand, reach: &Reach) -> Result<(), Failure> {
         LiveCommand::Settings(command) => command.run(node).await,
         LiveCommand::Apply(args) => args.run(node).await,
         LiveCommand::Export(args) => args.run(node).await,
+        LiveCommand::Release(args) => args.run(node).await,
         LiveCommand::Mail(command) => command.run(node).await,
         LiveCommand::Status(args) => args.run(node).await,
         LiveCommand::Audit(args) => args.run(node).await,

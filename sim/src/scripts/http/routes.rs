@@ -343,6 +343,7 @@ const ADMIN_API: &[Row] = &[
     ("GET", "/api/admin/configuration", Admin, ""),
     ("POST", "/api/admin/configuration/plan", FreshAdmin, r#"{"name": "intruder", "objects": []}"#),
     ("POST", "/api/admin/configuration/apply", FreshAdmin, r#"{"name": "intruder", "steps": []}"#),
+    ("POST", "/api/admin/configuration/release", FreshAdmin, r#"{"name": "intruder"}"#),
     ("GET", "/api/admin/status", Admin, ""),
     ("GET", "/api/admin/audit", Admin, ""),
     ("GET", "/api/admin/members", Admin, ""),

@@ -1,4 +1,4 @@
-//! The routes of `symbolon apply` and `symbolon export`.
+//! The routes of `symbolon apply`, `symbolon export` and `symbolon release`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,10 +8,12 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 use symbolon_api::configuration::{
     ApplyBody, ConfigurationExport, ConfigurationObject, ConfigurationPlan, ExportQuery, MAX_BODY_BYTES, MassRemoval,
-    PlanBody, PlanProblem, PlannedStep, RunOptions, StepNote,
+    ObjectName, PlanBody, PlanProblem, PlannedStep, ReleaseBody, ReleasedObjects, RunOptions, StepNote,
 };
 use symbolon_core::admin::SectionUpdate;
-use symbolon_core::admin::apply::{self, ApplySteps, MAX_OBJECTS, Object, Plan, Problem, Run, Step};
+use symbolon_core::admin::apply::{
+    self, ApplySteps, MAX_OBJECTS, Object, Plan, Problem, ReleaseObjects, Released, Run, Step,
+};
 use symbolon_core::ask::{Actor, Context, Known, Refusal, Unavailable};
 use symbolon_core::fault::Invalid;
 use symbolon_core::state::{ObjectKind, SectionName, View};
@@ -21,7 +23,7 @@ use super::{Admin, change, current_view, with_receipt};
 use crate::crypto::password::{MAX_PASSWORD_BYTES, check_form};
 use crate::http::middleware::read::{self, Params, Wait};
 use crate::http::middleware::reply::to_json;
-use crate::http::openapi::a;
+use crate::http::openapi::{a, response};
 use crate::http::{ApiError, App};
 use crate::settings::{Candidate, Mode, fields};
 
@@ -51,6 +53,12 @@ pub(super) fn routes() -> Routes {
                 .body::<ApplyBody>(json!({ "name": "main", "steps": [step()] }))
                 .fails(&[404, 409])
                 .gives(200, a("Receipt"))
+        })
+        .at("/api/admin/configuration/release")
+        .post(release, Need::CHANGE, |op| {
+            op.about("Releases one object, or all, from a configuration.")
+                .body::<ReleaseBody>(json!({ "name": "main", "object": { "kind": "group", "name": "staff" } }))
+                .with_receipt(200, response::<ReleasedObjects>())
         })
 }
 
@@ -128,6 +136,28 @@ async fn apply_steps(
     }
 }
 
+async fn release(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Params(wait): Params<Wait>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let path = request.uri().path().to_owned();
+    let ReleaseBody { name, object } = read::json(request, MAX_BODY_BYTES).await?;
+    let object = object.map(|it| parse_kind(&it.kind).map(|kind| (kind, it.name))).transpose()?;
+    let (view, question) = (current_view(&app)?, ReleaseObjects { configuration: name, object });
+    if question.select(&view).objects.iter().any(|(kind, _)| *kind == ObjectKind::Settings) {
+        admin.require_recent(&app, &path, SETTINGS_NOT_RECENT)?;
+    }
+    let (Released { objects, has_more }, receipt) = change(&app, admin, question, &wait.or_soon()).await?;
+    let released = objects.into_iter().map(|(kind, name)| ObjectName { kind: kind.name().into(), name }).collect();
+    Ok(with_receipt(ReleasedObjects { released, has_more }, &receipt))
+}
+
+fn parse_kind(name: &str) -> Result<ObjectKind, Refusal> {
+    ObjectKind::parse(name).ok_or_else(|| Refusal::invalid("kind", "must be user, group, scope, app or settings"))
+}
+
 fn run(configuration: String, options: RunOptions, admin: &Admin) -> Run {
     let RunOptions { adopt, delete, overwrite, same_users } = options;
     Run { configuration, actor: admin.0.clone(), adopt, delete, overwrite, same_users }
@@ -135,8 +165,7 @@ fn run(configuration: String, options: RunOptions, admin: &Admin) -> Run {
 
 /// Converts an object, and makes the checks that the core cannot make.
 fn checked(view: &View, actor: &Actor, sent: ConfigurationObject) -> Result<Object, Refusal> {
-    let kind = ObjectKind::parse(&sent.kind);
-    let kind = kind.ok_or_else(|| Refusal::invalid("kind", "must be user, group, scope, app or settings"))?;
+    let kind = parse_kind(&sent.kind)?;
     let mut object = Object { secrets: sent.secrets, ..Object::new(kind, &sent.name, sent.fields) };
     if kind == ObjectKind::Settings {
         // A plan would confirm a guessed secret to a token that cannot change the section.

@@ -1,7 +1,8 @@
-//! `symbolon apply` and `symbolon export`. The node computes the plan; the commands read and write the files.
+//! `symbolon apply`, `export` and `release`. The node computes the plan; the commands read and write the files.
 
 mod export;
 mod files;
+mod release;
 mod report;
 mod secrets;
 
@@ -16,6 +17,7 @@ use symbolon_api::configuration::{
 use symbolon_core::admin::apply::MAX_BATCH_STEPS;
 
 pub(in crate::cli) use export::ExportArgs;
+pub(in crate::cli) use release::ReleaseArgs;
 
 use self::files::Configuration;
 use super::reach::RemoteNode;

@@ -306,6 +306,7 @@ impl Teller<'_> {
                 [done.saved(Words::of(if keys.is_empty() { subject } else { &keys })), not.saved(thing)]
             }
             "apply_configuration" => [done.configuration_applied(thing), not.saved(thing)],
+            "release_configuration" => [done.configuration_released(thing), not.saved(thing)],
             "remove_settings" => [done.removed(thing), not.removed(thing)],
             "end_everything" => [done.everything_ended(), not.everything_ended()],
             "administer" => [done.administered(thing), not.administered(thing)],

@@ -1,0 +1,71 @@
+//! Ends a configuration's ownership of objects, without changing them.
+
+use serde_json::json;
+
+use super::objects::{key, owned};
+use super::step::listed_record_id;
+use super::{MAX_BATCH_STEPS, Run};
+use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
+use crate::state::{ObjectKind, Ownership, View};
+
+/// Releases objects from a configuration. The records of deleted objects stay, because they keep the files from
+/// creating those again.
+#[derive(Debug)]
+pub struct ReleaseObjects {
+    /// The name of the configuration.
+    pub configuration: String,
+    /// The kind and name of one object; `None` for all, of which one write releases at most [`MAX_BATCH_STEPS`].
+    pub object: Option<(ObjectKind, String)>,
+}
+
+/// The objects that one write releases.
+#[derive(Debug)]
+pub struct Released {
+    /// Their kinds and keys.
+    pub objects: Vec<(ObjectKind, String)>,
+    /// Whether the request must be repeated for further objects.
+    pub has_more: bool,
+}
+
+impl ReleaseObjects {
+    /// What the request would release in this state.
+    pub fn select(&self, state: &View) -> Released {
+        let only = self.object.as_ref().map(|(kind, name)| (*kind, key(state, *kind, name)));
+        let mut all = owned(state, &self.configuration).filter(|it| only.as_ref().is_none_or(|only| only == it));
+        Released { objects: all.by_ref().take(MAX_BATCH_STEPS).collect(), has_more: all.next().is_some() }
+    }
+}
+
+impl Decision for ReleaseObjects {
+    type Value = Released;
+    type Fault = Refusal;
+
+    const NAME: &'static str = "release_configuration";
+
+    fn subject(&self) -> String {
+        self.configuration.clone()
+    }
+
+    fn details(&self, before: &View) -> Details {
+        let objects = self.select(before).objects.into_iter().map(|(kind, key)| format!("{} {key}", kind.name()));
+        Details::from_iter([("objects".to_owned(), json!(Vec::from_iter(objects)))])
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Released> {
+        let name = &self.configuration;
+        Run::check_name(name)?;
+        let released = self.select(on.state);
+        if released.objects.is_empty() {
+            let problem = format!(
+                "the configuration {name} manages no matching object: check the names, which the console shows on \
+                 each managed object"
+            );
+            return Err(Refusal::invalid("name", problem).into());
+        }
+        let records = released.objects.iter().flat_map(|(kind, key)| {
+            [Ownership::id(*kind, key, name)].into_iter().chain(listed_record_id(on.state, *kind, key, name))
+        });
+        let changes = records.map(|id| Change::remove::<Ownership>(&id)).collect();
+        Ok((released, changes))
+    }
+}
