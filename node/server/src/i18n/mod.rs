@@ -309,6 +309,7 @@ texts! {
     helping: Helping {
         let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
     }
+    managed: ManagedObject { badge(name), title(name), edits, user_edits, group_edits, scope_edits, release }
     conflicts: Conflicts {
         title, lead, empty, notice, review, fields(object, fields), suspended, not_merged, version, result, merged,
         not_set, same, choose, keep, more(count), resolved(object), not_resolved(object)
@@ -440,7 +441,7 @@ texts! {
         device_answered(app), apps_told, group_added(group), group_changed(group), group_deleted(group),
         scope_added(scope), scope_changed(scope), scope_deleted(scope), node_invited, node_joined(node),
         node_left(node), cluster_founded, roster_changed, backup_restored, database_accepted, node_resumed,
-        configuration_applied(name), key_replaced, key_withdrawn,
+        configuration_applied(name), configuration_released(name), key_replaced, key_withdrawn,
         session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
         removed(thing), person_added_to(person, groups), code_used(person)
     }

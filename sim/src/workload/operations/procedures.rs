@@ -95,6 +95,7 @@ procedures! {
     "keep-manual-edits" "a pipeline applies a configuration after an administrator's changes",
     "adopt-objects" "two configurations adopt, move and remove objects",
     "recreate-objects" "an import and an administrator reuse the names of deleted objects",
+    "release-objects" "an administrator releases objects from a configuration",
     "guard-settings" "a script tests invalid settings and changes a provider's issuer",
     "mistype-forms" "an administrator submits forms with mistakes",
     "use-dpop" "a native app binds its tokens to a key",

@@ -5,6 +5,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use askama::Template;
+use symbolon_core::admin::apply::managed_by;
+use symbolon_core::state::{ObjectKind, View};
 use symbolon_core::time::Wall;
 
 use super::held::Held;
@@ -13,6 +15,7 @@ use crate::http::account::{shown_day, shown_moment};
 use crate::http::admin::node_name::name_of;
 use crate::http::pages::Site;
 use crate::i18n::{Texts, Words};
+use crate::recipes::quote::{Syntax, Within};
 
 /// The entries of the menu.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +36,7 @@ pub(in crate::http) enum Here {
 pub(in crate::http) struct Frame {
     site: Site,
     here: Here,
+    view: Arc<View>,
     /// The current username of the reader.
     pub(in crate::http) user: String,
     /// The name of this node, whose view the page shows.
@@ -79,6 +83,24 @@ struct Toast<'a> {
     frame: &'a Frame,
 }
 
+/// Marks an object that configurations manage, as a badge in a list or as a note on its page.
+#[derive(Template)]
+#[template(path = "console/managed.html")]
+struct Managed<'a> {
+    frame: &'a Frame,
+    kind: ObjectKind,
+    key: String,
+    configurations: Vec<String>,
+    is_badge: bool,
+}
+
+impl Managed<'_> {
+    /// The key as one argument of a shell command.
+    fn quoted_key(&self) -> String {
+        Syntax::Sh.quote(&self.key, Within::Nothing)
+    }
+}
+
 /// The links between the settings pages.
 #[derive(Template)]
 #[template(path = "console/settings/tabs.html")]
@@ -117,6 +139,7 @@ impl Frame {
             pulse,
             site: reader.app.site(),
             here,
+            view: Arc::clone(&view),
             user: view.user_name(&reader.session.user).to_owned(),
             node,
             is_admin: reader.is_admin(),
@@ -136,6 +159,21 @@ impl Frame {
 
     pub(in crate::http) fn toast(&self) -> impl Display {
         Toast { frame: self }
+    }
+
+    /// The note for the page of an object. It is empty unless a configuration manages the object.
+    pub(in crate::http) fn managed_note(&self, kind: &str, key: impl Display) -> String {
+        self.managed(kind, key.to_string(), false)
+    }
+
+    /// Like [`Frame::managed_note`], for a row of a list.
+    pub(in crate::http) fn managed_badge(&self, kind: &str, key: impl Display) -> String {
+        self.managed(kind, key.to_string(), true)
+    }
+
+    fn managed(&self, kind: &str, key: String, is_badge: bool) -> String {
+        let kind = ObjectKind::parse(kind).expect("templates name a kind of object");
+        Managed { frame: self, kind, configurations: managed_by(&self.view, kind, &key), key, is_badge }.to_string()
     }
 
     /// The tab bar of the settings pages. `current` is the path of the selected tab.

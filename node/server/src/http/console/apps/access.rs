@@ -50,6 +50,7 @@ pub(super) fn routes() -> Routes {
 #[template(path = "console/app-access.html")]
 struct AccessPage<'a> {
     frame: Frame,
+    id: String,
     segment: &'a str,
     name: &'a str,
     said: AccessSummary,
@@ -246,6 +247,7 @@ fn page<'a>(
 ) -> AccessPage<'a> {
     AccessPage {
         frame: console.frame(Here::Apps, query),
+        id: id.to_owned(),
         segment,
         name: &client.name,
         said: AccessSummary::of(view, id),

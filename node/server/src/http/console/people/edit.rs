@@ -24,6 +24,7 @@ const FIELDS: [&str; 6] = ["name", "given_name", "family_name", "email", "phone_
 #[template(path = "console/people/edit.html")]
 struct EditPage<'a> {
     frame: Frame,
+    key: &'a str,
     name: &'a str,
     page: String,
     typed: PersonForm,
@@ -107,6 +108,7 @@ fn page<'a>(console: &Console, view: &'a View, name: &'a str, typed: PersonForm,
     let frame = console.frame(Here::People, "");
     EditPage {
         frame,
+        key: name,
         name: called(view, name),
         page: below(name),
         typed,
