@@ -385,3 +385,23 @@ fn batches_and_shared_addresses_have_limits() {
         assert_eq!(consistency.finish(true).len(), errors);
     }
 }
+
+#[test]
+fn recreated_app_and_group_belong_only_to_the_source_that_created_them_again() {
+    let mut cluster = cluster(2);
+    let from =
+        |source: &str, users| with(import(&["crew"], users, vec![app("wiki", None)]), |o| o.source = source.into());
+    cluster.ask(0, from("first", Vec::new())).expect("valid records");
+    cluster.ask(0, DeleteClient { id: "wiki".into() }).expect("it exists");
+    cluster.ask(0, DeleteGroup { name: "crew".into() }).expect("it exists");
+    cluster.ask(0, from("second", Vec::new())).expect("valid records");
+    for (name, is_owner) in [("first", false), ("second", true)] {
+        let subject = format!("former-{name}");
+        let record = UserRecord { app_subjects: [("wiki".into(), subject.clone())].into(), ..user(name, &["crew"]) };
+        cluster.ask(0, from(name, vec![record])).expect("valid records");
+        assert_eq!(
+            [view(&cluster).is_member(name, "crew"), view(&cluster).subject_use(&subject).is_some()],
+            [is_owner; 2]
+        );
+    }
+}

@@ -54,6 +54,14 @@ struct Pipeline {
 }
 
 impl Pipeline {
+    fn start() -> Pipeline {
+        let solo = Solo::start("");
+        let settings =
+            symbolon_server::config::read(solo.config().as_ref(), Vec::new()).expect("a valid configuration");
+        let url = format!("https://{}", settings.listen);
+        Pipeline { solo, url, dir: tempfile::tempdir().expect("a directory") }
+    }
+
     fn token(&self, options: &[&str]) -> String {
         let created = self.solo.runs(&[&["token", "create", "--owner", "alice"], options].concat(), "");
         assert!(created.status.success(), "{created:?}");
@@ -138,10 +146,7 @@ fn exported(dir: &Path) -> String {
 
 #[test]
 fn pipeline_plans_applies_exports_and_reverts() {
-    let solo = Solo::start("");
-    let settings = symbolon_server::config::read(solo.config().as_ref(), Vec::new()).expect("a valid configuration");
-    let url = format!("https://{}", settings.listen);
-    let pipeline = Pipeline { solo, url, dir: tempfile::tempdir().expect("a directory") };
+    let pipeline = Pipeline::start();
     let writer = pipeline.token(&["deploy", "--role", "admin", "--grant", "settings,administrators"]);
     let limited = pipeline.token(&["limited", "--role", "admin"]);
     let reader = pipeline.token(&["review", "--role", "read-only"]);
