@@ -28,14 +28,14 @@ pub(super) fn routes() -> Routes {
         };
         let show = move |State(app): State<Arc<App>>, _: Admin, Named(id): Named| async move {
             let view = app.handle.view();
-let shown = member(&view, kind, plain, &id).ok_or_else(|| not_found(plain.noun, &id));
+            let shown = member(&view, kind, plain, &id).ok_or_else(|| not_found(plain.noun, &id));
             shown.map(|entry| tagged(&view, &Editable::Plain(kind, id), entry))
         };
         let put = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, Params(wait), Json(fields)| {
             put(app, admin, kind, id, fields, wait)
         };
-        let remove = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, wait: Params<Wait>| async move {
-            done(&app, admin, RemovePlain { kind, id }, &wait.0).await
+        let remove = move |State(app): State<Arc<App>>, admin: Admin, Named(id): Named, Params(wait)| async move {
+            done(&app, admin, RemovePlain { kind, id }, &wait).await
         };
         let write = Need::of_target(kind.guard);
         let (noun, entry) = (move || plain.noun.replace('-', " "), move || a(&told_name(plain.noun)));

@@ -121,6 +121,7 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
             }
             AllowedCaller::Session if changes => operation.fails(&[401, 403, 503]),
             AllowedCaller::Session => operation.fails(&[401, 503]),
+            AllowedCaller::Admin if changes => operation.fails(&[400, 401, 403, 412, 429, 503]),
             AllowedCaller::Admin => operation.fails(&[400, 401, 403, 429, 503]),
         }
     }
@@ -293,6 +294,7 @@ fn meaning(status: u16) -> &'static str {
         404 => "The resource does not exist.",
         408 => "The request body was not received in time.",
         409 => "The resource already exists or is protected.",
+        412 => "The resource does not meet the If-Match or If-None-Match header. Read it again for its ETag.",
         413 => "The request body is too large.",
         415 => "The request body has an unsupported content type.",
         421 => "The frame is addressed to a different node.",
