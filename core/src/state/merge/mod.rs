@@ -29,7 +29,7 @@ pub(crate) trait Editable: Member + Clone {
     const NEEDS_RESOLUTION: bool = false;
 
     /// The value of an object that exists before its first write and after its removal.
-    fn initial() -> Option<Self> {
+    fn initial(&self) -> Option<Self> {
         None
     }
 

@@ -46,6 +46,12 @@ fn merge_keys(
 }
 
 impl Editable for StoredSection {
+    /// The site settings have only cosmetic keys. The first values of other sections may be for different servers.
+    fn initial(&self) -> Option<StoredSection> {
+        let is_cosmetic = self.settings.values.keys().all(|key| COSMETIC.contains(&key.as_str()));
+        (is_cosmetic && self.settings.secrets.is_empty() && self.removals == 0).then(StoredSection::default)
+    }
+
     /// All keys without a rule of their own form one unit with the secrets, so that one server's address is never
     /// combined with another's password.
     fn merge(&mut self, theirs: &StoredSection, merger: &mut Merger<'_>) {
@@ -119,7 +125,7 @@ impl Editable for StoredSection {
 }
 
 impl Editable for ClusterPolicies {
-    fn initial() -> Option<ClusterPolicies> {
+    fn initial(&self) -> Option<ClusterPolicies> {
         Some(ClusterPolicies { policies: Policies::default(), since: BTreeMap::new(), author: None })
     }
 

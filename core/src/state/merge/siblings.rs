@@ -162,11 +162,11 @@ fn stamp<T: Editable>(versions: &Versions<'_>, context: &[Dot], value: &Value, d
         let writes = Vec::from_iter(versions.iter().map(|version| version.dot));
         Some((values.last()?.clone(), History::new(context, Unit::ALL, &writes)))
     });
-    let base = base.or_else(|| Some((T::initial().filter(|_| context.is_empty())?, History::default())));
+    let base = base.or_else(|| Some((new.initial().filter(|_| context.is_empty())?, History::default())));
     let history = match base.filter(|(base, _)| base.identity() == new.identity()) {
         Some((base, history)) => history.record(&changed_units(&base, &new), dot),
         // The removal left no history, so this write also stands for it.
-        None if T::initial().is_some() => History::new(context, Unit::ALL, &[dot]),
+        None if new.initial().is_some() => History::new(context, Unit::ALL, &[dot]),
         None => {
             new.clear_identity();
             History::new(context, Unit::creation(&codec::bytes_of(&new)), &[dot])
