@@ -69,6 +69,9 @@ async fn divert(cx: &Client) -> Outcome {
 
 async fn edit_mail(cx: &Client) -> Outcome {
     let (admin, mut values) = (cx.admin().await?, json!({ "from": format!("login{}@example.org", cx.serial()) }));
+    if cx.once_in(3) {
+        tolerate(admin.request().send(remove(&admin, "mail")).await)?;
+    }
     if cx.once_in(2) || !is_mail_diverted(cx) {
         values["server"] = json!("smtps://mail.example");
     }
