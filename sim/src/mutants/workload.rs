@@ -120,6 +120,12 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("apply-reverses-protection", Core(ApplyReversesProtection), BySeeds(2479))
         .does("Unchanged files reverse a protective change.")
         .breaks(DURABILITY),
+    bug("apply-restores-membership", Core(ApplyRestoresMembership), BySeeds(19))
+        .does("Unchanged files restore a membership that an administrator removed.")
+        .breaks(DURABILITY),
+    bug("stale-form-overwrites", Core(StaleFormOverwrites), ByTurmoilSeeds(19))
+        .does("A form saves all its fields, and undoes the changes made while it was open.")
+        .breaks(DURABILITY),
     bug("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(1219))
         .does("A token without grants changes the ownership records of administrators.")
         .breaks(AUTHORITY),
