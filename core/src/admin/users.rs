@@ -258,9 +258,7 @@ impl Decision for DeleteUser {
         let passwords = on.state.stored_app_passwords(&self.name).map(|(id, _)| AppPassword::cell_id(&self.name, id));
         changes.extend(passwords.map(|id| Change::remove::<AppPassword>(&id)));
         changes.extend(on.state.alias_cells(Namespace::Users, &self.name).into_iter().map(Change::Remove));
-        changes.extend(
-            on.state.former_name_marks(&self.name).into_iter().map(|mark| Change::Put(mark, status::denied())),
-        );
+        changes.extend(Change::revoke(Revocation::Names(&self.name), on.state));
         let pending = on.state.value(EmailChange::COLLECTION, &self.name);
         changes.extend(pending.map(|_| Change::remove::<EmailChange>(&self.name)));
         let accounts = on.state.listed_accounts(&self.name).into_iter();

@@ -3,11 +3,13 @@
 //! A cutoff expires, so it is written together with a mark for the credentials that outlive it. The stored credentials
 //! that this node has are also removed or revoked individually, because older builds do not read every mark.
 
+use std::collections::BTreeSet;
+
 use super::Change;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    ApiToken, AppPassword, Capability, Client, Consent, Member, NodeInvitation, NodeInviter, Subject, View,
-    is_mcp_client_key, status,
+    ApiToken, AppPassword, Capability, CellId, Client, Consent, Mark, Member, Namespace, NodeInvitation, NodeInviter,
+    Subject, View, is_mcp_client_key, name, status,
 };
 use crate::time::Wall;
 
@@ -24,6 +26,8 @@ pub(crate) enum Revocation<'a> {
     FirstFactor(&'a str),
     /// The API tokens and node invitations that depend on an account, which is disabled or deleted at this time.
     Delegations(&'a str, Wall),
+    /// The names of a deleted user, which visitors and other accounts at providers can no longer claim.
+    Names(&'a str),
     /// All app passwords of a user.
     AppPasswords(&'a str),
     /// A user's credentials and consent for one app.
@@ -59,6 +63,7 @@ impl Change {
                 of_user(Change::cut_off(Subject::User(user)), user, state)
             }
             Revocation::Delegations(user, now) => delegations(user, state, now),
+            Revocation::Names(user) => names(user, state),
             Revocation::AppPasswords(user) => Vec::from_iter(Change::end_app_passwords(user, None, state)),
             Revocation::Access { user, client } => access(user, client, state),
             Revocation::App(id) => vec![Change::cut_off(Subject::Client(id)), Change::reinstate(status::CLIENTS, id)],
@@ -123,6 +128,14 @@ fn of_user(cutoff: Change, user: &str, state: &View) -> Vec<Change> {
         changes.push(Change::Put(AppPassword::mark_cell(user, None), status::denied()));
     }
     changes
+}
+
+fn names(user: &str, state: &View) -> Vec<Change> {
+    let aliases = state.aliases_of(Namespace::Users, user).into_iter().map(|alias| name::form(&alias.name));
+    let names: BTreeSet<String> = aliases.chain([name::form(user)]).collect();
+    let marks =
+        names.iter().filter(|_| state.supports(Capability::APP_PASSWORDS)).map(|it| Mark::FormerName(it).cell());
+    marks.map(|(collection, id)| Change::Put(CellId::new(collection, &*id), status::denied())).collect()
 }
 
 fn access(user: &str, client: &str, state: &View) -> Vec<Change> {

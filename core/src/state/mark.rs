@@ -25,6 +25,8 @@ pub(crate) enum Mark<'a> {
     AppPasswords(&'a str),
     /// An app's access to a user's account was revoked.
     Access { user: &'a str, client: &'a str },
+    /// A user with this normalized name or alias was deleted.
+    FormerName(&'a str),
     /// A user was disabled or enabled.
     UserStatus(&'a str),
     /// An app was deleted, or everything that was issued for it was revoked.
@@ -46,11 +48,14 @@ impl<'a> Mark<'a> {
         [Mark::Cluster, Mark::App(client), Mark::User(user), Mark::Access { user, client }]
     }
 
-    fn cell(self) -> (Collection, Cow<'a, str>) {
+    /// The collection and the ID of the mark's cell.
+    pub fn cell(self) -> (Collection, Cow<'a, str>) {
         match self {
             Mark::Cluster => (status::API_TOKENS, ALL_TOKENS.into()),
             Mark::User(user) | Mark::AppPasswords(user) => (status::APP_PASSWORDS, user.into()),
             Mark::Access { user, client } => (status::APP_PASSWORDS, AppPassword::cell_id(user, client).into()),
+            // No app has an empty ID, so this revokes nothing of a user who is concurrently created with the name.
+            Mark::FormerName(user) => Mark::Access { user, client: "" }.cell(),
             Mark::UserStatus(user) => (status::USERS, user.into()),
             Mark::App(id) => (status::CLIENTS, id.into()),
             Mark::ApiToken(id) => (status::API_TOKENS, id.into()),

@@ -7,15 +7,30 @@ use unicode_normalization::char::is_combining_mark;
 use super::name::{check_visible, form, is_same, new_login_name};
 use super::text::check_name;
 use super::{
-    AppPassword, AppRule, Capability, CellId, Credential, Group, Member, Membership, Namespace, Origin, PeopleSlice,
-    Profile, Sub, View, status,
+    AppRule, Credential, Group, Mark, Member, Membership, Namespace, Origin, PeopleSlice, Profile, Sub, View, status,
 };
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 
 /// Usernames that apps, operating systems or mail servers (RFC 2142) treat as privileged.
-const RESERVED: &str = "abuse admin administrator anonymous helpdesk hostmaster nobody operator postmaster root \
-                        security superuser support symbolon system webmaster";
+const RESERVED: &[&str] = &[
+    "abuse",
+    "admin",
+    "administrator",
+    "anonymous",
+    "helpdesk",
+    "hostmaster",
+    "nobody",
+    "operator",
+    "postmaster",
+    "root",
+    "security",
+    "superuser",
+    "support",
+    "symbolon",
+    "system",
+    "webmaster",
+];
 /// The characters other than letters and digits in a visitor's username.
 const PUNCTUATION: [char; 3] = ['.', '-', '_'];
 
@@ -87,13 +102,6 @@ impl View {
         namesakes.next().filter(|_| namesakes.next().is_none()).unwrap_or(key)
     }
 
-    /// The marks that record the names of a user who is being deleted.
-    pub(crate) fn former_name_marks(&self, key: &str) -> Vec<CellId> {
-        let aliases = self.aliases_of(Namespace::Users, key).into_iter().map(|alias| form(&alias.name));
-        let names = aliases.filter(|name| *name != form(key)).chain([form(key)]);
-        names.filter(|_| self.supports(Capability::APP_PASSWORDS)).map(|name| former_name_mark(&name)).collect()
-    }
-
     fn user_collision(&self, typed: &str, by: Claimant<'_>) -> Option<String> {
         if let Some(key) = self.key_namesake(typed).filter(|key| !by.owns(key)) {
             return Some(key.to_string());
@@ -108,13 +116,13 @@ impl View {
             Claimant::Provider(former) => {
                 self.has_leftovers(&name)
                     || self.has_leftovers(typed)
-                    || former != Some(name.as_str()) && self.is_marked(&former_name_mark(&name))
+                    || former != Some(name.as_str()) && self.is_marked(Mark::FormerName(&name))
             }
             Claimant::Visitor => {
                 !self.is_unheard_of(&name)
                     || self.is_denied(status::USERS, &name)
                     || self.may_be_former_name(&name)
-                    || RESERVED.split(' ').any(|reserved| reserved == name)
+                    || RESERVED.contains(&name.as_str())
                     || self.is_display_name(&name)
             }
         };
@@ -134,13 +142,14 @@ impl View {
     /// Whether an unused name may have belonged to a user, for whom apps may still have an account. A deletion by an
     /// older build leaves only its revocation mark, which can also be written for a name that no user had.
     fn may_be_former_name(&self, name: &str) -> bool {
-        self.is_marked(&former_name_mark(name))
-            || self.is_marked(&AppPassword::mark_cell(name, None))
+        self.is_marked(Mark::FormerName(name))
+            || self.is_marked(Mark::User(name))
             || self.ids(Origin::COLLECTION, "").any(|key| is_same(key, name))
     }
 
-    fn is_marked(&self, mark: &CellId) -> bool {
-        self.value(mark.collection, &mark.id).is_some() && !mutants::on(Mutant::DeletedNameClaimed)
+    fn is_marked(&self, mark: Mark<'_>) -> bool {
+        let (collection, id) = mark.cell();
+        self.value(collection, &id).is_some() && !mutants::on(Mutant::DeletedNameClaimed)
     }
 
     /// Whether a username spells a user's display name, as `gina.may` does for Gina May.
@@ -192,11 +201,6 @@ impl View {
     fn group_namesakes<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.ids(Group::COLLECTION, "").map(|key| &**key).filter(move |key| is_same(key, name))
     }
-}
-
-/// No app has an empty ID, so this mark revokes nothing of a user who is concurrently created with the name.
-fn former_name_mark(name: &str) -> CellId {
-    AppPassword::mark_cell(name, Some(""))
 }
 
 fn username(typed: &str, by: Claimant<'_>) -> Result<String, Invalid> {
