@@ -33,17 +33,29 @@ pub(super) fn tagged(view: &View, object: &Editable, body: impl Serialize) -> Re
     (object.revision(view).map(|revision| [(ETAG, format!("\"{revision}\""))]), to_json(body)).into_response()
 }
 
-/// The object at or above a route's path. `target` is the first path parameter.
-fn object_of(app: &App, route: &str, target: &str) -> Option<Editable> {
-    Some(match route.strip_prefix("/api/admin/")?.split('/').next()? {
-        "role-groups" => Editable::RoleGroups,
-        _ if target.is_empty() => return None,
-        "clients" => Editable::App(target.to_owned()),
-        "users" => Editable::User(users::meant(app, target.to_owned())),
-        "groups" => Editable::Group(names::group_key(app, target)),
-        "settings" => settings::object(target).ok()?,
-        other => Editable::Plain(Kind::plain().find(|(kind, _)| kind.name == other)?.0, target.to_owned()),
-    })
+/// Finds an object by the first path parameter.
+type Lookup = Box<dyn Fn(&App, &str) -> Option<Editable>>;
+
+/// The lookup for the object at or above a route's path.
+fn lookup(route: &str) -> Option<Lookup> {
+    let lookup: Lookup = match route.strip_prefix("/api/admin/")?.split('/').next()? {
+        "role-groups" => Box::new(|_: &App, _: &str| Some(Editable::RoleGroups)),
+        _ if !route.contains('{') => return None,
+        "clients" => Box::new(|_: &App, id: &str| Some(Editable::App(id.to_owned()))),
+        "users" => Box::new(|app: &App, name: &str| Some(Editable::User(users::meant(app, name.to_owned())))),
+        "groups" => Box::new(|app: &App, name: &str| Some(Editable::Group(names::group_key(app, name)))),
+        "settings" => Box::new(|_: &App, name: &str| settings::object(name).ok()),
+        other => {
+            let (kind, _) = Kind::plain().find(|(kind, _)| kind.name == other)?;
+            Box::new(move |_: &App, id: &str| Some(Editable::Plain(kind, id.to_owned())))
+        }
+    };
+    Some(lookup)
+}
+
+/// Whether a route's path is that of an editable object, and not one below it.
+pub(in crate::http) fn has_etag(route: &str) -> bool {
+    lookup(route).is_some() && !route.contains("}/")
 }
 
 /// Reads the preconditions of a change. The core checks them at commit. They are also checked here, so that an
@@ -59,7 +71,7 @@ pub(super) fn preconditions(app: &App, parts: &Parts, target: &str) -> Result<Ve
         // A compressing proxy marks a tag as weak, but it still identifies the same values.
         let revision = |tag: &&str| tag.trim_start_matches("W/").trim_matches('"').to_owned();
         let revisions = (tags != ["*"]).then(|| tags.iter().map(revision).collect());
-        match object_of(app, parts.extensions.get().map_or("", MatchedPath::as_str), target) {
+        match lookup(parts.extensions.get().map_or("", MatchedPath::as_str)).and_then(|find| find(app, target)) {
             Some(object) => all.push(Precondition { object, revisions, must_match }),
             None if must_match && revisions.is_some() => {
                 return Err(ApiError::new(412, "precondition_failed", "this resource has no ETag: omit If-Match"));

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::derived::{request, response};
 use super::shape::{a, all, closed, like, schema, text, whole};
+use crate::http::admin::conditional::has_etag;
 
 const JSON: &str = "application/json";
 /// The content type of forms.
@@ -243,6 +244,23 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
         AcceptedInput { method: self.method, path: self.path.clone(), parameters, has_body: self.takes.is_some() }
     }
 
+    fn describe_etag(&self, operation: &mut Value) {
+        let schema = like(&json!(""));
+        if self.method == "get" {
+            let etag = json!({ "description": "The object's revision, for `If-Match`.", "schema": schema });
+            operation["responses"]["200"]["headers"] = json!({ "ETag": etag });
+            return;
+        }
+        let headers = [
+            ("If-Match", "Header. Applies the change only if the object still has this `ETag`."),
+            ("If-None-Match", "Header. With `*`, applies the change only if the object does not exist."),
+        ];
+        let headers = headers.map(|(name, about)| {
+            json!({ "name": name, "in": "header", "required": false, "description": about, "schema": schema })
+        });
+        operation["parameters"] = self.parameters.iter().cloned().chain(headers).collect();
+    }
+
     /// Writes the operation into the OpenAPI document, under its path and method.
     pub(super) fn tell(&self, tag: &str, document: &mut Value) {
         let words = self.path.split(['/', '{', '}', '.', '-']).filter(|word| !word.is_empty());
@@ -261,6 +279,9 @@ impl<const IS_COMPLETE: bool> Operation<IS_COMPLETE> {
         if self.parameters.iter().any(|parameter| parameter["name"] == "limit") {
             let link = json!({ "description": "The next page, with `rel=\"next\"`.", "schema": like(&json!("")) });
             operation["responses"]["200"]["headers"] = json!({ "Link": link });
+        }
+        if has_etag(&self.path) {
+            self.describe_etag(&mut operation);
         }
         if let Some((content_type, shape, example)) = &self.takes {
             let schema = if *content_type == JSON { closed(shape) } else { like(shape) };
