@@ -170,22 +170,7 @@ pub fn members() -> Vec<Vec<u8>> {
         }),
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
-        of(&UserInvitation {
-            hash: [7; 32],
-            description: "class".into(),
-            created: Wall(1),
-            expires: Wall(2),
-            max_uses: 3,
-            groups: [("crew".into(), Vec::new().into())].into(),
-            cutoffs: Vec::new().into(),
-            creator: Some(InvitationCreator {
-                api_token: None,
-                user: "ada".into(),
-                sub,
-                cutoffs: Vec::new().into(),
-                role: vec![1; 32].into(),
-            }),
-        }),
+        of(&invitation(sub)),
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
@@ -197,6 +182,25 @@ pub fn members() -> Vec<Vec<u8>> {
         deletions: None,
     };
     values.chain([of(&marker)]).zip(0_u8..).map(|(value, kind)| [&[kind], &value[..]].concat()).collect()
+}
+
+fn invitation(sub: Sub) -> UserInvitation {
+    UserInvitation {
+        hash: [7; 32],
+        description: "class".into(),
+        created: Wall(1),
+        expires: Wall(2),
+        max_uses: 3,
+        groups: [("crew".into(), Vec::new().into())].into(),
+        cutoffs: Vec::new().into(),
+        creator: Some(InvitationCreator {
+            api_token: None,
+            user: "ada".into(),
+            sub,
+            cutoffs: Vec::new().into(),
+            role: vec![1; 32].into(),
+        }),
+    }
 }
 
 /// The values of the collections for policies, in the order of [`MEMBERS`].
