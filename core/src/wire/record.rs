@@ -128,11 +128,7 @@ fn write(e: &mut Enc<'_>, record: &NodeRecord) -> Step {
     }
     write_local_sections(e, local_sections)?;
     if let Some(groups) = role_groups {
-        e.u8(73)?
-            .array(3)?
-            .str(&groups.admin_group)?
-            .str(&groups.helper_group)?
-            .bool(groups.is_helper_from_option)?;
+        write_role_groups(e, groups)?;
     }
     if ldap_url.is_empty() { Ok(()) } else { e.u8(78)?.str(ldap_url)?.ok() }
 }
@@ -142,6 +138,11 @@ fn write_numbers(e: &mut Enc<'_>, key: u8, mut numbers: impl ExactSizeIterator<I
         e.u8(key)?.array(numbers.len() as u64)?;
     }
     numbers.try_for_each(|number| e.u8(number)?.ok())
+}
+
+fn write_role_groups(e: &mut Enc<'_>, groups: &RoleGroups) -> Step {
+    e.u8(73)?.array(3)?.str(&groups.admin_group)?.str(&groups.helper_group)?;
+    e.bool(groups.is_helper_from_option)?.ok()
 }
 
 fn read_role_groups(d: &mut Decoder<'_>) -> Result<RoleGroups, WireFault> {
