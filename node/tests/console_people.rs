@@ -670,7 +670,7 @@ async fn promoting_exposed_credentials_needs_confirmation_and_offers_a_reset() {
     let made = world.json("POST", "/api/admin/users/eva/invitation", None).await.expect(201).json();
     let mut eva = Browser::new(&world);
     eva.get(made["link"].as_str().expect("a link").trim_start_matches(ISSUER)).await;
-    eva.post("/ui/link", &[("password", "quiet maple harbor lantern")]).await;
+    eva.post("/ui/link", &[("new", "quiet maple harbor lantern")]).await.expect(303);
     world.login("alice", "alice123").await.expect(200);
     let mut alice = administrator(&world).await;
     for (path, field) in [("/ui/people/eva/groups", ("join", "staff")), ("/ui/groups/staff/people", ("add", "eva"))] {
