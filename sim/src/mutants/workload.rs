@@ -111,28 +111,28 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("expired-cutoff-returns", Core(ExpiredCutoffReturns), BySeeds(7094))
         .does("A returning node revives expired cutoffs, which revoke new credentials.")
         .breaks(REVOCATION),
-    bug("latest-edit-wins", Core(LatestEditWins), BySeeds(2839))
+    bug("latest-edit-wins", Core(LatestEditWins), BySeeds(1219))
         .does("The latest of two concurrent edits replaces the whole object.")
         .breaks(DURABILITY),
-    bug("deletion-loses-merge", Core(DeletionLosesMerge), BySeeds(529))
+    bug("deletion-loses-merge", Core(DeletionLosesMerge), BySeeds(379))
         .does("A deleted object or membership returns after a concurrent write.")
         .breaks(DURABILITY),
-    bug("apply-reverses-protection", Core(ApplyReversesProtection), BySeeds(2479))
+    bug("apply-reverses-protection", Core(ApplyReversesProtection), BySeeds(79))
         .does("Unchanged files reverse a protective change.")
         .breaks(DURABILITY),
-    bug("apply-restores-membership", Core(ApplyRestoresMembership), BySeeds(19))
+    bug("apply-restores-membership", Core(ApplyRestoresMembership), BySeeds(499))
         .does("Unchanged files restore a membership that an administrator removed.")
         .breaks(DURABILITY),
-    bug("stale-form-overwrites", Core(StaleFormOverwrites), ByTurmoilSeeds(19))
+    bug("stale-form-overwrites", Core(StaleFormOverwrites), ByTurmoilSeeds(679))
         .does("A form saves all its fields, and undoes the changes made while it was open.")
         .breaks(DURABILITY),
-    bug("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(1219))
+    bug("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(19))
         .does("A token without grants changes the ownership records of administrators.")
         .breaks(AUTHORITY),
-    bug("session-not-rechecked", Core(SessionNotRechecked), BySeeds(2869))
+    bug("session-not-rechecked", Core(SessionNotRechecked), BySeeds(1819))
         .does("A request commits after its caller was disabled or demoted.")
         .breaks(AUTHORITY),
-    bug("lesser-credential-gains-role", Core(LesserCredentialGainsRole), BySeeds(3739))
+    bug("lesser-credential-gains-role", Core(LesserCredentialGainsRole), BySeeds(859))
         .does("A password that the help desk chose carries a role that its user gains automatically.")
         .breaks(AUTHORITY),
 ];
