@@ -224,6 +224,7 @@ const CONSOLE: &[Row] = &[
     ("GET POST", "/ui/people/{user}/{=sessions}", Admin, ""),
     ("GET POST", "/ui/people/{user}/{=factors}", FreshAdmin, ""),
     ("GET POST", "/ui/people/{user}/{=administrator}", FreshAdmin, ""),
+    ("GET POST", "/ui/people/{user}/{=help-desk}", FreshAdmin, ""),
     ("GET POST", "/ui/people/{user}/{=dismiss}", Admin, ""),
     ("GET POST", "/ui/import", FreshAdmin, "upload=unknown"),
     ("GET", "/ui/import/example.csv", Admin, ""),
