@@ -4,7 +4,6 @@
 use serde_json::{Value, json};
 
 use crate::ask::{Context, Details, Outcome, Question};
-use crate::codec;
 use crate::state::{Client, Group, Kind, Permission, SectionName, View, WriteKind};
 
 /// An object that administrators edit. Users and groups are identified by their original names.
@@ -37,7 +36,7 @@ impl Editable {
         Some(match self {
             Editable::App(id) => {
                 let client = state.get::<Client>(id)?;
-                let mut rules: Vec<_> = state.app_rules(id).into_iter().map(|it| it.map(codec::bytes_of)).collect();
+                let mut rules: Vec<_> = state.app_rules(id).into_iter().map(|it| minicbor::to_vec(it).ok()).collect();
                 rules.sort();
                 json!([client, client.created.0, rules])
             }
@@ -51,7 +50,7 @@ impl Editable {
                     let logo = state.site_logo().filter(|_| *name == SectionName::Pages);
                     let logo = logo.map(|logo| blake3::hash(&logo.bytes).to_string());
                     let secret_names = Vec::from_iter(section.settings.secrets.keys());
-                    json!([codec::bytes_of(&section.settings.values), secret_names, logo, section.is_contested])
+                    json!([minicbor::to_vec(&section.settings.values).ok(), secret_names, logo, section.is_contested])
                 }
                 None if matches!(name, SectionName::Upstream(_)) => return None,
                 None => Value::Null,
