@@ -503,7 +503,7 @@ fn lifetime_set_outside_the_files_stays_only_below_the_default_of_the_node() {
 fn withheld_role_is_noted_until_the_credentials_are_accepted() {
     let mut world = applied();
     let (admins, sub) = (world.view.admin_group().to_owned(), world.view.user("bob").map(|user| user.sub));
-    world.put("bob", &Exposure { sub, password: true, ..Exposure::default() });
+    world.put(&Exposure::id("bob", sub.unwrap()), &Exposure { password: true, ..Exposure::default() });
     assert!(apply(&mut world, &files(), "").is_empty());
     let files = with(json!({ format!("group/{admins}"): {}, "user/bob": { "groups": [admins] } }));
     for _ in 0..2 {

@@ -9,7 +9,7 @@ use symbolon_core::admin::*;
 use symbolon_core::ask::{Actor, Context, Known, UserDenial};
 use symbolon_core::config::{Config, Policies, TwoFactorScope, Upstream};
 use symbolon_core::login::*;
-use symbolon_core::state::{ObjectKind, SectionName, SettingValue, TokenGrant, TokenRole};
+use symbolon_core::state::{Exposure, ObjectKind, SectionName, SettingValue, TokenGrant, TokenRole};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
@@ -306,11 +306,92 @@ fn only_new_links_are_trusted_after_the_mail_settings_are_entered_again() {
     set_mail(&mut cluster, 0, token, "from", "bounces@other.example");
     set_mail(&mut cluster, 0, Actor::Operator, "server", "relay.example.org");
     let kept = request_link(&mut cluster);
-    cluster.ask(0, RemoveSettings { section: SectionName::Mail }).expect("it is removed");
+    cluster
+        .ask(0, OnBehalfOf(Actor::Operator, RemoveSettings { section: SectionName::Mail }))
+        .expect("it is removed");
     set_mail(&mut cluster, 0, Actor::Operator, "server", "smtp.example.org");
     use_link(&mut cluster, 0, &kept);
     assert!(cluster.nodes[0].view.withholds_role("eva", ADMINS));
     reset(&mut cluster, Actor::Operator, Some(ADDRESS));
     promote_by_apply(&mut cluster);
     assert!(is_admin(&cluster));
+}
+
+#[test]
+fn exposed_mail_survives_a_tokens_removal_and_sends_no_links_to_the_help_desk() {
+    let (mut cluster, token) = with_mail(&[TokenGrant::Settings]);
+    set_mail(&mut cluster, 0, token.clone(), "server", "smtp.other.example");
+    cluster.ask(0, OnBehalfOf(token, RemoveSettings { section: SectionName::Mail })).expect("it is removed");
+    set_mail(&mut cluster, 0, Actor::Operator, "server", "smtp.other.example");
+    assert!(!request_link(&mut cluster).needs_trusted_mail);
+    cluster.ask(0, by_hand("helpdesk")).expect("she exists");
+    assert!(cluster.ask(0, ForgotPassword { typed: "eva".into() }).is_none());
+}
+
+#[test]
+fn unlinked_account_withholds_the_role_until_a_trusted_reset_ends_its_session() {
+    let mut cluster = cluster();
+    let session = reset(&mut cluster, hal(), None).session;
+    cluster.ask(0, TieUpstream { session, who: account("hal", "") }).expect("it is linked");
+    reset(&mut cluster, Actor::Operator, None);
+    let session = at_provider(&mut cluster, 0, "hal", "").session;
+    promote_by_apply(&mut cluster);
+    let account = cluster.nodes[0].view.exposure("eva").unwrap().accounts.pop_first().unwrap();
+    cluster.ask(0, UntieUpstream { session: session.clone(), account }).expect("she has a password");
+    let taken = cluster.ask(0, ContinueSession { session }).expect("a session");
+    assert!(!is_admin(&cluster));
+    let own = reset(&mut cluster, Actor::User(USER.into()), None);
+    assert!(is_admin(&cluster) && cluster.ask(0, OpenSession { cookie: own.cookie }).is_ok());
+    assert!(cluster.ask(0, OpenSession { cookie: taken.cookie }).is_err());
+}
+
+#[test]
+fn exposed_session_gains_nothing_on_a_node_without_the_record() {
+    for is_partitioned in [false, true] {
+        let mut cluster = cluster();
+        cluster.split(0, 1, is_partitioned);
+        cluster.run_ms(120_000);
+        let (mut taken, place) = (reset(&mut cluster, hal(), None), usize::from(is_partitioned));
+        if !is_partitioned {
+            // The reset falls between a change and the continuation of its session.
+            reset(&mut cluster, Actor::Operator, None);
+            taken = cluster.ask(0, ContinueSession { session: taken.session }).expect("a session");
+        }
+        let session = taken.session;
+        assert!(cluster.ask(place, TieUpstream { session: session.clone(), who: account("hal", "") }).is_err());
+        assert!(cluster.ask(place, ChangePassword { session, password: format!("{PASSWORD}s").into() }).is_err());
+        at_provider(&mut cluster, place, "eva", "it");
+        assert!(cluster.nodes[place].view.is_admin("eva"));
+        assert!(!matches!(cluster.try_ask(place, OpenSession { cookie: taken.cookie }), Ok(Ok(_))));
+    }
+}
+
+#[test]
+fn former_addresses_stay_exposed_even_beyond_the_limit() {
+    for count in [1, Exposure::MAX_LISTED] {
+        let mut cluster = cluster();
+        let token = token(&mut cluster, &[]);
+        cluster.ask(0, OnBehalfOf(token.clone(), set_address())).expect("she has no role");
+        for number in 0..count {
+            let edit = EditUser { profile: json!({ "email": format!("{number}@example.org") }), ..set_address() };
+            cluster.ask(0, OnBehalfOf(token.clone(), edit)).expect("she has no role");
+        }
+        assert_eq!(cluster.nodes[0].view.exposure("eva").unwrap().has_address("other@example.org"), count > 1);
+        cluster.ask(0, set_address()).expect("she exists");
+        reset(&mut cluster, Actor::Operator, Some(ADDRESS));
+        promote_by_apply(&mut cluster);
+        assert!(!is_admin(&cluster));
+    }
+}
+
+#[test]
+fn record_survives_deletion_and_does_not_apply_to_the_next_user_of_the_name() {
+    let mut cluster = cluster();
+    let (sub, token) = (reset(&mut cluster, hal(), None).session.sub, token(&mut cluster, &[]));
+    cluster.ask(0, OnBehalfOf(token.clone(), DeleteUser { name: "eva".into() })).expect("she has no role");
+    let again = AddUser { name: "eva".into(), profile: set_address().profile, groups: [].into(), password: None };
+    cluster.ask(0, OnBehalfOf(token, again)).expect("the name is free");
+    let view = &cluster.nodes[0].view;
+    assert!(view.get::<Exposure>(&Exposure::id("eva", sub)).unwrap().password);
+    assert!(!view.exposure("eva").unwrap().password);
 }

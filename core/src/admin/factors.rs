@@ -23,9 +23,8 @@ impl Decision for ResetFactors {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         let user = on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
-        let mut changes = Vec::new();
+        let mut changes = Change::revoke(Revocation::User(&self.name), on.state);
         remove_factors(on.state, &self.name, user.sub, &mut changes)?;
-        changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
         Ok(((), changes))
     }
 }

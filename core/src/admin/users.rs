@@ -13,9 +13,9 @@ use crate::login::{exposure, foreign_hash};
 use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
-    AppPassword, CellId, Claimant, Credential, EmailChange, Enrolments, Exposure, FactorResets, FormerSubjects,
-    Group, ImportedPassword, Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, WriteKind,
-    name, status,
+    AppPassword, CellId, Claimant, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
+    ImportedPassword, Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, WriteKind, name,
+    status,
 };
 use crate::time::Wall;
 
@@ -270,7 +270,6 @@ impl Decision for DeleteUser {
             Change::remove::<FactorResets>(&self.name),
             Change::remove::<Enrolments>(&self.name),
         ]);
-        changes.extend(Change::remove_if_present::<Exposure>(on.state, &self.name));
         changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
         changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
         changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));

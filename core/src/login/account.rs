@@ -179,7 +179,7 @@ impl Session {
     /// Validates the session again: on the newest state it may have ended.
     pub(super) fn revalidate(&self, on: &Context<'_>) -> Result<(), AccountFault> {
         match on.state.check(self, on.now.wall) {
-            Ok(()) if !self.is_only_for_link() => Ok(()),
+            Ok(()) if !self.is_only_for_link() && !on.state.lacks_exposure(&self.user, self.is_exposed) => Ok(()),
             Err(Rejection::Unavailable) => Err(LoginFault::NotReady.into()),
             Ok(()) | Err(_) => Err(AccountFault::SignInAgain),
         }

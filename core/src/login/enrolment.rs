@@ -252,6 +252,7 @@ impl Decision for DemandSecondFactor {
         let Session { user, sub, amr, .. } = &self.session;
         on.state.check(&self.session, on.now.wall).map_err(second::login_fault)?;
         let first = Halfway::new(on, user, *sub, amr.first().ok_or(LoginFault::TooLate)?);
+        let first = Halfway { is_exposed: self.session.is_exposed.then_some(true), ..first };
         let ticket = match on.state.must_enrol(user) {
             true => EnrolmentTicket::issue(on, first, self.is_permitted),
             false => first.ticket(on),

@@ -1,13 +1,17 @@
 //! Keeps each user's [`Exposure`] up to date. It examines a request's changes instead of its parameters, so it covers
 //! every way of setting a credential.
+//!
+//! A record only grows, except in [`clear`], which needs a trusted channel and revokes the user's sessions. Concurrent
+//! records merge to their union, and addresses are never cleared.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use crate::ask::{Actor, Change, Revocation};
+use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::state::{
     Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Membership, Passkey, Permission, Profile,
-    SectionName, StoredSection, Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
+    SectionName, StoredSection, Sub, Subject, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
 };
 
 /// Who controls how a credential is set.
@@ -24,12 +28,11 @@ pub(crate) enum Channel {
 }
 
 /// What a change does to a user's credentials.
-enum Edit<'a> {
+enum Edit {
     Password,
     Factor,
-    Link(&'a str),
-    Unlink(&'a str),
-    Address(&'a str),
+    Link(String),
+    Address(String),
 }
 
 impl Channel {
@@ -53,84 +56,103 @@ impl Channel {
     /// Adds the records for the credentials that `changes` set through this channel. A record is written even if it is
     /// unchanged, so that a concurrent reset does not clear a credential that it has not replaced.
     pub fn record(self, state: &View, changes: &mut Vec<Change>) {
-        let mut records: BTreeMap<String, Exposure> = BTreeMap::new();
-        for (user, edit) in changes.iter().filter_map(|change| Edit::of(state, change)) {
-            let stored = state.exposure(user);
-            if (stored.is_none() && self != Channel::Lesser) || !state.knows(Exposure::COLLECTION) {
-                continue;
-            }
-            let pending = pending::<Exposure>(changes, user);
-            let is_exposed = match self {
-                // The request has already been recorded under its actual channel.
-                Channel::Session if pending.is_some() => continue,
-                Channel::Session => stored.as_ref().is_some_and(Exposure::has_credential),
-                Channel::Trusted => false,
-                Channel::Lesser | Channel::ExposedMailbox => true,
-            };
-            let record = records.entry(user.to_owned()).or_insert(pending.unwrap_or(stored).unwrap_or_default());
-            // An acceptance does not extend to a credential that is exposed after the accepted ones were replaced.
-            if self == Channel::Lesser || !record.has_credential() {
-                record.accepted.clear();
-            }
-            edit.apply(record, is_exposed);
+        if !state.knows(Exposure::COLLECTION) {
+            return;
         }
-        for (user, record) in records {
-            let sub = pending::<Sub>(changes, &user).flatten().or_else(|| state.get(&user).copied());
-            store(&user, &Exposure { sub, ..record }, changes);
+        if self == Channel::Lesser {
+            // Its reset of the factors clears nothing.
+            changes.retain(|change| change.cell().is_none_or(|cell| cell.collection != Exposure::COLLECTION));
+        }
+        let mut edits = Vec::from_iter(changes.iter().filter_map(|change| Edit::of(state, change)));
+        if self == Channel::Session {
+            // A request that writes the record has already been recorded under its actual channel.
+            edits.retain(|(user, _)| {
+                state.has_exposed_credential(user)
+                    && record_id(state, user, changes).is_some_and(|id| pending::<Exposure>(changes, &id).is_none())
+            });
+        }
+        for (user, edit) in edits {
+            match (self, edit) {
+                (Channel::Trusted, Edit::Password) => clear(state, &user, changes, |record| {
+                    record.password = false;
+                    record.accounts.retain(|id| id == Exposure::ALL || may_be_linked(state, id, &user));
+                }),
+                (Channel::Trusted, _) => amend(state, &user, changes, |_| {}),
+                (_, edit) => {
+                    let mut record = after(state, &user, changes).unwrap_or_default();
+                    // An acceptance does not extend to a credential that is exposed after the accepted ones were replaced.
+                    if self == Channel::Lesser || !record.has_credential() {
+                        record.accepted.clear();
+                    }
+                    edit.expose(&mut record);
+                    store(state, &user, &record, changes);
+                }
+            }
         }
         self.record_mail_settings(state, changes);
     }
 
-    /// Records who controls the mail settings. An administrator's edit may keep a lesser role's values, so only a new
-    /// section is trusted again.
+    /// Records who controls the mail settings. An administrator's edit may keep a lesser role's values, so only an
+    /// administrator's removal, which wins over concurrent edits, clears the record.
     fn record_mail_settings(self, state: &View, changes: &mut Vec<Change>) {
         let is_mail = |cell: &CellId| {
             cell.collection == StoredSection::COLLECTION && SectionName::parse(&cell.id) == Some(SectionName::Mail)
         };
-        if !changes.iter().filter_map(Change::cell).any(is_mail) || !state.knows(Exposure::COLLECTION) {
-            return;
-        }
+        let Some(change) = changes.iter().rfind(|change| change.cell().is_some_and(is_mail)) else { return };
+        let is_removal =
+            matches!(change, Change::Put(_, value) if value.read::<StoredSection>().is_some_and(|it| it.is_removed));
         if self == Channel::Lesser {
             changes.push(put(Exposure::MAIL_SETTINGS, &Exposure::default()));
-        } else if self == Channel::Trusted && state.section(&SectionName::Mail).is_none() {
+        } else if self == Channel::Trusted && is_removal {
             changes.extend(Change::remove_if_present::<Exposure>(state, Exposure::MAIL_SETTINGS));
         }
     }
 }
 
-impl<'a> Edit<'a> {
-    /// The user whose credentials a change affects, and how.
-    fn of(state: &View, change: &'a Change) -> Option<(&'a str, Edit<'a>)> {
+impl Edit {
+    /// The user for whom a change sets a credential, and its kind.
+    fn of(state: &View, change: &Change) -> Option<(String, Edit)> {
         let Change::Put(CellId { collection, id }, value) = change else { return None };
         match *collection {
-            Credential::COLLECTION => Some((id, Edit::Password)),
-            Authenticator::COLLECTION | TotpKey::COLLECTION => Some((id, Edit::Factor)),
-            Passkey::COLLECTION => Some((&value.read::<Passkey>()?.owner, Edit::Factor)),
+            Credential::COLLECTION => Some((id.to_string(), Edit::Password)),
+            Authenticator::COLLECTION | TotpKey::COLLECTION => Some((id.to_string(), Edit::Factor)),
+            Passkey::COLLECTION => Some((value.read::<Passkey>()?.owner.clone(), Edit::Factor)),
             // The collection's other cells, which list and describe accounts, have a control character in their IDs.
             UpstreamIdentity::COLLECTION if !id.contains(char::is_control) => {
-                let account = value.read::<UpstreamIdentity>()?;
-                Some((&account.user, if account.is_removed { Edit::Unlink(id) } else { Edit::Link(id) }))
+                let account = value.read::<UpstreamIdentity>().filter(|account| !account.is_removed)?;
+                Some((account.user.clone(), Edit::Link(id.to_string())))
             }
             Profile::COLLECTION => {
                 let address = value.read::<Profile>()?.email.as_deref()?;
                 let former = state.user(id).and_then(|user| user.profile.email.as_deref());
-                (former != Some(address)).then_some((id, Edit::Address(address)))
+                (former != Some(address)).then(|| (id.to_string(), Edit::Address(address.to_owned())))
             }
             _ => None,
         }
     }
 
-    fn apply(&self, record: &mut Exposure, is_exposed: bool) {
-        match *self {
-            Edit::Password => record.password = is_exposed,
-            Edit::Factor => record.factors |= is_exposed,
-            Edit::Link(id) => record.accounts.extend(is_exposed.then(|| id.to_owned())),
-            Edit::Unlink(id) => _ = record.accounts.remove(id),
-            Edit::Address(address) if is_exposed => record.addresses = [address.to_owned()].into(),
-            // The former address stays on record, because a merge or a configuration can bring it back.
-            Edit::Address(_) => {}
+    fn expose(self, record: &mut Exposure) {
+        let add = |list: &mut BTreeSet<String>, entry: String| {
+            list.insert(entry);
+            if list.len() > Exposure::MAX_LISTED {
+                *list = [Exposure::ALL.to_owned()].into();
+            }
+        };
+        match self {
+            Edit::Password => record.password = true,
+            Edit::Factor => record.factors = true,
+            Edit::Link(id) => add(&mut record.accounts, id),
+            // Former addresses stay on record, because a merge or a configuration can bring them back.
+            Edit::Address(address) => add(&mut record.addresses, Exposure::address_hash(&address)),
         }
     }
+}
+
+/// Whether any concurrent value links an account to the user. A link that lost against another user's takes effect if
+/// that user has concurrently unlinked the account.
+fn may_be_linked(state: &View, id: &str, user: &str) -> bool {
+    let all = state.cells.get(&CellId::of::<UpstreamIdentity>(id)).into_iter().flat_map(Cell::siblings);
+    all.filter_map(|sibling| sibling.value.read::<UpstreamIdentity>()).any(|it| it.user == user && !it.is_removed)
 }
 
 /// The value that `changes` leave in a cell, if they change it.
@@ -146,27 +168,56 @@ fn put(id: &str, record: &Exposure) -> Change {
     Change::Put(CellId::of::<Exposure>(id), Value::from_bytes(&crate::codec::bytes_of(record)))
 }
 
-fn store(user: &str, record: &Exposure, changes: &mut Vec<Change>) {
-    let cell = CellId::of::<Exposure>(user);
+/// The ID of the record of a user, whom `changes` may create.
+fn record_id(state: &View, user: &str, changes: &[Change]) -> Option<String> {
+    let sub = state.user(user).map(|user| user.sub).or_else(|| pending::<Sub>(changes, user).flatten())?;
+    Some(Exposure::id(user, sub))
+}
+
+/// A user's record after `changes`, without the acceptances of former memberships.
+pub(super) fn after(state: &View, user: &str, changes: &[Change]) -> Option<Exposure> {
+    let id = record_id(state, user, changes)?;
+    pending(changes, &id).unwrap_or_else(|| {
+        let mut record = state.exposure_record(&id)?;
+        record.accepted.retain(|group| state.is_member(user, group));
+        Some(record)
+    })
+}
+
+fn store(state: &View, user: &str, record: &Exposure, changes: &mut Vec<Change>) {
+    let Some(id) = record_id(state, user, changes) else { return };
+    let cell = CellId::of::<Exposure>(id.as_str());
     changes.retain(|change| change.cell() != Some(&cell));
     changes.push(match record.has_credential() || !record.addresses.is_empty() {
-        true => put(user, record),
+        true => put(&id, record),
         false => Change::Remove(cell),
     });
 }
 
-/// Changes a user's record, if there is one.
-pub(crate) fn amend(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut Exposure)) {
-    if let Some(mut record) = pending(changes, user).unwrap_or_else(|| state.exposure(user)) {
-        edit(&mut record);
-        store(user, &record, changes);
+/// Changes the acceptances in a user's record, if there is one.
+fn amend(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut BTreeSet<String>)) {
+    if let Some(mut record) = after(state, user, changes) {
+        edit(&mut record.accepted);
+        store(state, user, &record, changes);
     }
+}
+
+/// Clears the exposure of the credentials that `changes` replace or remove, and revokes everything that was obtained
+/// with them.
+fn clear(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut Exposure)) {
+    let Some(mut record) = after(state, user, changes) else { return };
+    let sessions = Subject::User(user).entry();
+    if !changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == sessions)) {
+        changes.extend(Change::revoke(Revocation::User(user), state));
+    }
+    edit(&mut record);
+    store(state, user, &record, changes);
 }
 
 /// Records that an administrator adds a user to a group by hand.
 pub(crate) fn accept(state: &View, user: &str, group: &str, changes: &mut Vec<Change>) {
-    if state.confers_role(group) && state.exposure(user).is_some_and(|record| record.has_credential()) {
-        amend(state, user, changes, |record| _ = record.accepted.insert(group.to_owned()));
+    if state.confers_role(group) && state.has_exposed_credential(user) {
+        amend(state, user, changes, |accepted| _ = accepted.insert(group.to_owned()));
     }
 }
 
@@ -182,17 +233,17 @@ pub(crate) fn end_acceptances(state: &View, changes: &mut Vec<Change>) {
     let users: Vec<_> = changes.iter().filter_map(affected).collect();
     for (user, left) in users {
         // `amend` starts from a record without the acceptances of former memberships.
-        amend(state, &user, changes, |record| record.accepted.retain(|group| Some(group) != left.as_ref()));
+        amend(state, &user, changes, |accepted| accepted.retain(|group| Some(group) != left.as_ref()));
     }
 }
 
-/// Adds the changes that remove a user's second factors and passkeys. The caller revokes the sessions.
+/// Adds the changes that remove a user's second factors and passkeys.
 pub(crate) fn remove_factors(state: &View, user: &str, sub: Sub, changes: &mut Vec<Change>) -> Result<(), Invalid> {
     changes.extend(state.factor_cells(user).into_iter().map(Change::Remove));
     if let Some(resets) = state.after_reset(user, sub) {
         changes.push(Change::put(user, &resets)?);
     }
-    amend(state, user, changes, |record| record.factors = false);
+    clear(state, user, changes, |record| record.factors = false);
     Ok(())
 }
 
@@ -202,12 +253,19 @@ pub(super) fn restore_role(state: &View, user: &str, sub: Sub, changes: &mut Vec
     if exposure.factors {
         remove_factors(state, user, sub, changes)?;
     }
-    for id in &exposure.accounts {
-        if let Some(account) = state.upstream_identity(id).filter(|account| account.sub == sub) {
-            changes.extend(super::account::unlink(id, account)?);
+    let ids = match exposure.accounts.contains(Exposure::ALL) {
+        true => state.ids(UpstreamIdentity::COLLECTION, "").map(|id| id.to_string()).collect(),
+        false => exposure.accounts,
+    };
+    for id in ids.iter().filter(|id| !id.contains(char::is_control) && may_be_linked(state, id, user)) {
+        match state.last_upstream_identity(id) {
+            Some(account) if account.sub == sub => changes.extend(super::account::unlink(id, account)?),
+            // Writing the other user's link again discards this user's concurrent one.
+            Some(account) => changes.push(Change::put(id.as_str(), account)?),
+            None => {}
         }
     }
-    amend(state, user, changes, |record| record.accounts.clear());
+    clear(state, user, changes, |record| record.accounts.clear());
     Ok(())
 }
 
@@ -219,7 +277,6 @@ pub(super) fn remove_password(state: &View, user: &str) -> Option<Vec<Change>> {
     }
     let mut changes = vec![Change::remove::<Credential>(user)];
     changes.extend(Change::remove_if_present::<ImportedPassword>(state, user));
-    changes.extend(Change::revoke(Revocation::User(user), state));
-    amend(state, user, &mut changes, |record| record.password = false);
+    clear(state, user, &mut changes, |record| record.password = false);
     Some(changes)
 }

@@ -524,7 +524,7 @@ fn by_link<T>(
     if letter.user != user || !purposes.contains(&letter.purpose) {
         return Err(LinkFault::Void.into());
     }
-    let session = letter.admit(on, shown)?.map_err(|_| LinkFault::SecondFactorFirst)?;
+    let mut session = letter.admit(on, shown)?.map_err(|_| LinkFault::SecondFactorFirst)?;
     let (answer, mut changes) = ask(&session).map_err(|stop| {
         stop.map(|fault| match fault {
             AccountFault::Login(LoginFault::NotReady) => LinkFault::NotReady,
@@ -541,6 +541,7 @@ fn by_link<T>(
             exposure::restore_role(on.state, user, letter.sub, &mut changes)
                 .map_err(|invalid| LinkFault::Account(invalid.into()))?;
         }
+        session.is_exposed = exposure::after(on.state, user, &changes).is_some_and(|record| record.has_credential());
     }
     Ok(((session, answer), changes))
 }

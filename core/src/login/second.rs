@@ -90,6 +90,9 @@ pub(super) struct Halfway {
     /// When the user authenticated at an upstream provider, which can be long before `since`.
     #[n(5)]
     pub authenticated: Option<Wall>,
+    /// Set if the user had an exposed credential.
+    #[n(6)]
+    pub is_exposed: Option<bool>,
 }
 
 /// Continues a sign-in with the second factor.
@@ -202,11 +205,12 @@ impl Revocable for (&Halfway, Wall) {
     const KIND: CredentialKind = CredentialKind::SignInTicket;
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
-        let (Halfway { user, sub, since, known, .. }, expires) = *self;
+        let (Halfway { user, sub, since, known, is_exposed, .. }, expires) = *self;
         require.unexpired(expires)?;
         require.issued(*since)?;
         require.cutoffs_in(&Subject::of_user(user), known)?;
-        require.user(user, *sub)
+        require.user(user, *sub)?;
+        require.exposure(user, *is_exposed == Some(true))
     }
 }
 
@@ -233,6 +237,7 @@ impl Halfway {
             first: first.to_owned(),
             known,
             authenticated: None,
+            is_exposed: on.state.has_exposed_credential(user).then_some(true),
         }
     }
 

@@ -78,6 +78,8 @@ pub struct Session {
     /// The values of `authenticated` in the session's earlier cookies, the latest last. ID tokens without a `sid` are
     /// matched to the session by them.
     pub earlier_sign_ins: Vec<Wall>,
+    /// Whether the user had an [exposed](crate::state::Exposure) credential at the sign-in.
+    pub is_exposed: bool,
 }
 
 /// A session as it is encoded in its cookie.
@@ -109,6 +111,8 @@ struct SessionCookie<'a> {
     began: Option<Wall>,
     #[n(10)]
     earlier_sign_ins: Option<Vec<Wall>>,
+    #[n(11)]
+    is_exposed: Option<bool>,
 }
 
 /// Finds the session in a cookie.
@@ -154,6 +158,7 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
         stays: false,
         began: now,
         earlier_sign_ins: Vec::new(),
+        is_exposed: view.has_exposed_credential(user),
     };
     Some((cookie(on, &session)?, session))
 }
@@ -165,8 +170,20 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
 pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<String>> {
     let (view, crypto) = (on.state, on.crypto);
     let key = view.wrapping.sealing()?;
-    let Session { sid, user, sub, authenticated, expires, known, amr, in_browser, stays, began, earlier_sign_ins } =
-        session;
+    let Session {
+        sid,
+        user,
+        sub,
+        authenticated,
+        expires,
+        known,
+        amr,
+        in_browser,
+        stays,
+        began,
+        earlier_sign_ins,
+        is_exposed,
+    } = session;
     let sealed = SessionCookie {
         sid: *sid,
         user: user.into(),
@@ -179,6 +196,7 @@ pub(super) fn cookie(on: &Context<'_>, session: &Session) -> Option<Zeroizing<St
         stays: stays.then_some(true),
         began: Some(*began).filter(|began| *began != assumed_beginning(*authenticated, *expires)),
         earlier_sign_ins: (!earlier_sign_ins.is_empty()).then(|| earlier_sign_ins.clone()),
+        is_exposed: is_exposed.then_some(true),
     };
     let nonce = *crypto.bytes::<12>();
     let mut out = Vec::from([VERSION]);
@@ -346,6 +364,7 @@ fn read(plaintext: &[u8]) -> Option<Session> {
         stays: cookie.stays.unwrap_or_default(),
         began: cookie.began.unwrap_or(assumed_beginning(cookie.authenticated, cookie.expires)),
         earlier_sign_ins: cookie.earlier_sign_ins.unwrap_or_default(),
+        is_exposed: cookie.is_exposed.unwrap_or_default(),
     };
     (d.position() == plaintext.len()).then_some(session)
 }
@@ -370,7 +389,8 @@ impl Revocable for Session {
         require.issued(self.authenticated)?;
         enforce(Mutant::CutoffUnread, require.cutoffs(&Subject::of_user(&self.user), &self.known))?;
         enforce(Mutant::EndedSessionServed, require.not_revoked(EntryId::session(self.sid)))?;
-        require.user(&self.user, self.sub)
+        require.user(&self.user, self.sub)?;
+        require.exposure_for_role(&self.user, self.is_exposed)
     }
 }
 

@@ -198,6 +198,7 @@ impl SiteSession {
             stays: encoded.stays,
             began: encoded.authenticated,
             earlier_sign_ins: Vec::new(),
+            is_exposed: false,
         };
         Some(SiteSession { session, app_cutoffs: cutoffs(encoded.app_cutoffs)?, issued: encoded.issued })
     }

@@ -232,7 +232,7 @@ impl Decision for TieUpstream {
         }
         let id = UpstreamIdentity::id(upstream.account_issuer(), &self.who.subject);
         let Session { user, sub, .. } = &self.session;
-        if !on.state.user(user).is_some_and(|user| user.sub == *sub && !user.is_disabled) {
+        if self.session.revalidate(on).is_err() {
             return Err(UpstreamFault::Stale.into());
         }
         match on.state.upstream_identity(&id) {

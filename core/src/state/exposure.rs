@@ -1,7 +1,8 @@
 //! Records which of a user's credentials a lesser role could have chosen: the help desk, or an API token without the
 //! `administrators` grant. Membership in a role group has no effect while the user has such a credential.
 //!
-//! The record has its own cell, so that it survives when an older build rewrites a credential.
+//! The record has its own cell, so that it survives when an older build rewrites a credential. It also survives the
+//! user's deletion, because a merge or an import can restore the user with their linked accounts.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +12,13 @@ use super::{Collection, Member, SectionName, Sub, View};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 
-/// What a lesser role could have chosen for a user. The ID of the cell is the login name.
+/// Separates the login name and the subject identifier in the ID of a record.
+const BETWEEN: char = '\u{1f}';
+
+/// What a lesser role could have chosen for a user, stored under [`Exposure::id`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct Exposure {
-    /// The user's subject identifier.
-    #[n(0)]
-    pub sub: Option<Sub>,
     /// The password.
     #[n(1)]
     pub password: bool,
@@ -27,7 +28,7 @@ pub struct Exposure {
     /// The IDs of linked upstream accounts.
     #[n(3)]
     pub accounts: BTreeSet<String>,
-    /// Email addresses. An address withholds no role, but a credential that is set through it does.
+    /// Hashes of email addresses. An address withholds no role, but a credential that is set through it does.
     #[n(4)]
     pub addresses: BTreeSet<String>,
     /// The role groups to which an administrator has added the user by hand despite this record. An entry ends with
@@ -43,16 +44,34 @@ impl Member for Exposure {
     fn check(&self) -> Result<(), Invalid> {
         Ok(())
     }
-
-    fn person(&self) -> Option<Sub> {
-        self.sub
-    }
 }
 
 impl Exposure {
     /// The ID of an empty record that exists while the mail settings contain a lesser role's changes. No login name
     /// has a control character.
     pub(crate) const MAIL_SETTINGS: &str = "\u{1}mail";
+    /// The most accounts or addresses that a record lists. Beyond this number, all count as exposed.
+    pub const MAX_LISTED: usize = 32;
+    /// The entry that stands for all accounts or addresses.
+    pub(crate) const ALL: &str = "*";
+
+    /// The ID of a user's record. Another user with the same name never overwrites it.
+    pub fn id(user: &str, sub: Sub) -> String {
+        format!("{user}{BETWEEN}{sub}")
+    }
+
+    pub(super) fn user_of(id: &str) -> &str {
+        id.split_once(BETWEEN).map_or(id, |(user, _)| user)
+    }
+
+    pub(crate) fn address_hash(address: &str) -> String {
+        blake3::hash(address.to_lowercase().as_bytes()).to_hex()[..32].to_owned()
+    }
+
+    /// Whether a lesser role could have chosen this address.
+    pub fn has_address(&self, address: &str) -> bool {
+        self.addresses.contains(Self::ALL) || self.addresses.contains(&Self::address_hash(address))
+    }
 
     /// Whether a lesser role may be able to sign in as the user.
     pub fn has_credential(&self) -> bool {
@@ -62,7 +81,6 @@ impl Exposure {
     /// Combines concurrent records. The stricter value of each field wins.
     fn merge(self, other: Exposure) -> Exposure {
         Exposure {
-            sub: self.sub,
             password: self.password || other.password,
             factors: self.factors || other.factors,
             accounts: &self.accounts | &other.accounts,
@@ -81,6 +99,12 @@ impl View {
             && self.value(Exposure::COLLECTION, Exposure::MAIL_SETTINGS).is_some()
     }
 
+    /// Whether a user's links may be emailed. The mail server could use an administrator's link, and exposed settings
+    /// would cost a help desk member the role.
+    pub fn may_email_links(&self, user: &str) -> bool {
+        !(self.is_in_admin_group(user) || self.is_mail_exposed() && self.has_role(user))
+    }
+
     /// What a lesser role could have chosen for a user; `None` if there is nothing.
     pub fn exposure(&self, user: &str) -> Option<Exposure> {
         let mut record = self.stored_exposure(user)?;
@@ -90,9 +114,22 @@ impl View {
 
     /// The user's record, including acceptances whose membership has ended.
     pub(crate) fn stored_exposure(&self, user: &str) -> Option<Exposure> {
-        self.cell(Exposure::COLLECTION, user).filter(|_| self.knows(Exposure::COLLECTION))?;
-        let all = self.all_of_person::<Exposure>(*self.get::<Sub>(user)?, user);
-        all.filter_map(|sibling| sibling.value.read().cloned()).reduce(Exposure::merge)
+        self.exposure_record(&Exposure::id(user, *self.get::<Sub>(user)?))
+    }
+
+    pub(crate) fn exposure_record(&self, id: &str) -> Option<Exposure> {
+        let cell = self.cell(Exposure::COLLECTION, id).filter(|_| self.knows(Exposure::COLLECTION))?;
+        cell.siblings().filter_map(|sibling| sibling.value.read().cloned()).reduce(Exposure::merge)
+    }
+
+    pub(crate) fn has_exposed_credential(&self, user: &str) -> bool {
+        self.stored_exposure(user).is_some_and(|record| record.has_credential())
+    }
+
+    /// Whether a sign-in was exposed, but the user's record has not reached this node or was cleared since. The node
+    /// would then neither withhold a role nor record a new credential.
+    pub(crate) fn lacks_exposure(&self, user: &str, was_exposed: bool) -> bool {
+        was_exposed && self.knows(Exposure::COLLECTION) && !self.has_exposed_credential(user)
     }
 
     /// Whether the user's credentials keep membership in this role group from taking effect.

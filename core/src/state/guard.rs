@@ -1,8 +1,8 @@
 //! Who may change the members of a collection. Every line of [`TABLE`](super::TABLE) names one [`Guard`].
 
 use super::{
-    ApiToken, AppPassword, Member, Membership, Namespace, ObjectKind, Ownership, Passkey, Permission, Profile,
-    TokenGrant, UpstreamIdentity, Value, View, status,
+    ApiToken, AppPassword, Exposure, Member, Membership, Namespace, ObjectKind, Ownership, Passkey, Permission,
+    Profile, TokenGrant, UpstreamIdentity, Value, View, status,
 };
 use crate::crdt::Cell;
 use crate::mutants::{self, Mutant};
@@ -79,6 +79,10 @@ pub(super) fn profile(state: &View, id: &str, value: Option<&Value>) -> &'static
     let guarded = |profile: &Profile| (profile.email.clone(), profile.email_verified, profile.protected);
     let before = state.user(id).map(|user| guarded(user.profile));
     administrators_if(state.has_role(id) && before != value.and_then(Value::read::<Profile>).map(guarded))
+}
+
+pub(super) fn exposure(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    administrators_if(state.has_role(Exposure::user_of(id)))
 }
 
 pub(super) fn passkey(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {

@@ -101,7 +101,7 @@ pub const TABLE: &[Kind] = &[
     held::<SharedSecrets>(Commit12eaf8d, Ordinary),
     held::<AppRule>(Commit12eaf8d, Ordinary),
     held::<AppDenial>(Commit12eaf8d, Ordinary),
-    held::<super::Exposure>(Release::Current, Account),
+    held::<super::Exposure>(Release::Current, By(guard::exposure)),
     held::<super::RoleGroups>(Release::Current, Administrators),
 ];
 

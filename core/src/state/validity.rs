@@ -146,6 +146,16 @@ fn require(is_met: bool, otherwise: Rejection) -> Validity {
 }
 
 impl Requirements<'_> {
+    /// An exposed sign-in requires the record of that exposure, which is part of the user's data.
+    pub fn exposure(&self, user: &str, is_exposed: bool) -> Validity {
+        require(!self.view.lacks_exposure(user, is_exposed), Rejection::UnknownUser)
+    }
+
+    /// Like [`Requirements::exposure`], but only for a user with a role.
+    pub fn exposure_for_role(&self, user: &str, is_exposed: bool) -> Validity {
+        self.exposure(user, is_exposed && self.view.has_role(user))
+    }
+
     pub fn unexpired(&self, expires: Wall) -> Validity {
         require(!self.view.has_expired(expires, self.now), Rejection::Expired)
     }

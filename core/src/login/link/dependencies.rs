@@ -103,7 +103,7 @@ impl Letter {
     pub(super) fn check_mailbox(&self, view: &View) -> Result<(), Stop<LinkFault>> {
         let is_bound = !mutants::on(Mutant::LinkOutlivesAddress);
         let Some(mailed_to) = &self.mailed_to else { return Ok(()) };
-        if view.is_in_admin_group(&self.user) && !mutants::on(Mutant::MailedLinkOpensAdministrator) {
+        if !view.may_email_links(&self.user) && !mutants::on(Mutant::MailedLinkOpensAdministrator) {
             return Err(LinkFault::Void.into());
         }
         // Older builds change an address without writing a cutoff, so the address itself is compared as well.
@@ -128,7 +128,7 @@ impl Letter {
 
     /// Who could have used the link.
     pub(super) fn channel(&self, view: &View) -> Channel {
-        let is_exposed = |address| view.exposure(&self.user).is_some_and(|record| record.addresses.contains(address));
+        let is_exposed = |address: &str| view.exposure(&self.user).is_some_and(|record| record.has_address(address));
         match (&self.mailed_to, self.api_token(), &self.maker) {
             // The current settings count too, because an older build records nothing in its links.
             (Some(_), ..) if self.is_by_exposed_mail() || view.is_mail_exposed() => Channel::Lesser,

@@ -35,7 +35,7 @@ pub struct ForgotPasswordForApp {
 
 pub(super) fn may_help_themselves(view: &View, user: &str) -> bool {
     let has_password = view.credential(user).is_some_and(|credential| !credential.is_in_directory());
-    !view.is_in_admin_group(user) && (has_password || !view.has_sign_in_method(user))
+    view.may_email_links(user) && (has_password || !view.has_sign_in_method(user))
 }
 
 /// No peer is asked: the delay would reveal whether a user exists.

@@ -81,7 +81,7 @@ impl App {
         let view = self.handle.view();
         let Profile { email, email_verified, .. } = view.user(user)?.profile;
         let email = email.as_ref().filter(|email| *email_verified != Some(false) && is_address(email))?;
-        (!view.is_in_admin_group(user) && self.mailer.is_there()).then(|| email.clone())
+        (view.may_email_links(user) && self.mailer.is_there()).then(|| email.clone())
     }
 
     /// Mails a separate link, modelled on `like`, to its user at this address. Nobody else sees the mailed link, so
