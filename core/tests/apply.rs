@@ -6,8 +6,11 @@ use symbolon_core::admin::*;
 use symbolon_core::ask::{Actor, Change, Context, Known, Outcome, Question, Refusal};
 use symbolon_core::crdt::{Hlc, ReplicaId};
 use symbolon_core::crypto::JwsAlgorithm;
-use symbolon_core::state::{Client, Exposure, Group, Member, ObjectKind, Ownership, Value};
+use symbolon_core::state::{
+    Client, Exposure, Group, Member, ObjectKind, Ownership, SectionName, SectionSettings, SettingValue, Value,
+};
 
+use crate::common::cluster::Cluster;
 use crate::oauth_fixture::{NOW, World};
 
 const SECRET: &str = "a-secret-of-sufficient-length";
@@ -529,4 +532,49 @@ fn released_objects_are_unchanged_and_deleted_ones_stay_deleted() {
     assert_eq!(apply::managed_by(&world.view, ObjectKind::User, "eva"), ["other"]);
     assert_eq!(apply(&mut world, &json!({ "user/bob": {} }), "delete"), ["deleted"]);
     assert_eq!(export(&world), before);
+}
+
+#[test]
+fn related_edit_restores_neither_a_claim_value_nor_an_address() {
+    let files = |roles: &[&str], is_verified: bool| {
+        let eva = json!({ "email": "old@example.org", "email_verified": is_verified });
+        json!({ "group/ops": { "claims": { "roles": roles } }, "user/eva": eva })
+    };
+    let mut world = applied();
+    apply(&mut world, &files(&["read", "admin"], false), "other");
+    make(&mut world, &EditGroup { name: "ops".into(), fields: json!({ "claims": { "roles": ["read"] } }) });
+    make(
+        &mut world,
+        &EditUser { name: "eva".into(), profile: json!({ "email": "new@example.org" }), password: None },
+    );
+    let notes = apply(&mut world, &files(&["read", "admin", "print"], true), "other");
+    assert_eq!(notes[..2], ["field_changed", "replacement_kept"]);
+    let result = export(&world);
+    assert_eq!(result["group/ops"]["claims"]["roles"], json!(["read", "print"]));
+    assert!(result["user/eva"]["email"] == "new@example.org" && result["user/eva"]["email_verified"] != true);
+}
+
+#[test]
+fn suspended_provider_is_skipped() {
+    let (mut cluster, section) = (Cluster::of(2), SectionName::Upstream("work".into()));
+    let update = |group: &str| {
+        let mut settings = SectionSettings::default();
+        for (key, value) in [("issuer", "https://work.example"), ("client_id", "id")] {
+            settings.values.insert(key.into(), SettingValue::Text(value.into()));
+        }
+        settings.values.insert("allowed_groups".into(), SettingValue::List(vec![group.into()]));
+        SectionUpdate { section: section.clone(), settings, logo: None, based_on: None }
+    };
+    cluster.run_ms(5_000);
+    cluster.split(0, 1, true);
+    for (place, group) in ["x", "y"].into_iter().enumerate() {
+        cluster.ask(place, SaveSettings { updates: vec![update(group)], same_users: false }).unwrap();
+    }
+    cluster.split(0, 1, false);
+    cluster.run_ms(60_000);
+    let node = &cluster.nodes[0];
+    let on = Context { state: &node.view, known: &Known::default(), now: cluster.now(0), crypto: &node.crypto };
+    let files = objects(&json!({ "settings/upstream.work": { "title": "New" } }));
+    let step = &apply::plan(&on, &run("adopt"), &files).unwrap().steps[0].1;
+    assert_eq!((step.action, step.notes[0].0), (Action::None, "suspended"));
 }

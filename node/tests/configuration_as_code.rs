@@ -195,7 +195,7 @@ fn pipeline_plans_applies_exports_and_reverts() {
 }
 
 #[test]
-fn release_needs_the_grants_of_its_objects_and_recreated_policies_have_no_owner() {
+fn release_needs_the_grants_of_its_objects_and_reset_policies_keep_their_owner() {
     let pipeline = Pipeline::start();
     let limited = pipeline.token(&["limited", "--role", "admin"]);
     let writer = pipeline.token(&["writer", "--role", "admin", "--grant", "settings"]);
@@ -215,8 +215,10 @@ fn release_needs_the_grants_of_its_objects_and_recreated_policies_have_no_owner(
     }
     pipeline.run(&writer, "settings remove policies --yes", 0);
     pipeline.run(&writer, "settings set policies min_password_length=14", 0);
+    assert!(pipeline.run(&writer, "apply git --yes --adopt", 0).contains("min_password_length was restricted"));
+    pipeline.run(&writer, "release main settings policies", 0);
     let result: Value = serde_json::from_str(&pipeline.run(&limited, "release main --all --json", 0)).expect("JSON");
-    assert_eq!(result["released"].as_array().map(Vec::len), Some(150));
+    assert_eq!(result["released"].as_array().map(Vec::len), Some(151));
     pipeline.run(&writer, "apply git --yes", 2);
     pipeline.run(&writer, "apply git --yes --adopt", 0);
     pipeline.run(&writer, "release main settings policies", 0);

@@ -6,7 +6,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{CellId, ClusterPolicies, Collection, Group, Member, Scope, Value, View, status};
+use super::{CellId, Collection, Group, Member, Scope, Value, View, status};
 use crate::codec;
 use crate::config::MAX_VALUE_BYTES;
 use crate::crdt::{Cell, Dot};
@@ -140,12 +140,11 @@ impl View {
     }
 
     /// The records of a former object that would apply to the one that a write to this cell creates. Users, apps and
-    /// the other sections have an identity that prevents this.
+    /// sections have an identity that prevents this. The policies remain the same object while they equal the defaults.
     pub(crate) fn inherited_ownership(&self, cell: &CellId) -> Vec<CellId> {
         let (kind, key) = match cell.collection {
             Scope::COLLECTION => (ObjectKind::Scope, &*cell.id),
             Group::COLLECTION => (ObjectKind::Group, &*cell.id),
-            ClusterPolicies::COLLECTION => (ObjectKind::Settings, "policies"),
             _ => return Vec::new(),
         };
         if self.value(cell.collection, &cell.id).is_some() {

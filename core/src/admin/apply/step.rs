@@ -13,7 +13,7 @@ use crate::ask::{Actor, Change, Context, Refusal};
 use crate::config::MAX_ID_BYTES;
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
-use crate::state::{Client, Kind, Member, Membership, ObjectKind, Ownership, Scope, View, status};
+use crate::state::{Client, Kind, Member, Membership, ObjectKind, Ownership, Scope, SectionName, View, status};
 
 type Owners = BTreeMap<String, Ownership>;
 type Effect = (Action, Vec<FieldChange>);
@@ -52,10 +52,7 @@ pub(super) fn compute(
     let fields =
         object.fields.as_ref().map(|it| without(it, if kind == ObjectKind::User { &[DENIED_AT] } else { &[] }));
     let (action, mut changes) = match &fields {
-        _ if kind == ObjectKind::App
-            && on.state.is_suspended(Client::COLLECTION, &key)
-            && (fields.is_some() || !run.delete) =>
-        {
+        _ if is_suspended(on.state, kind, &key) && (fields.is_some() || !run.delete) => {
             draft.note("suspended", "");
             NOTHING
         }
@@ -74,6 +71,17 @@ pub(super) fn compute(
     let digest = format!("{}:{}", action.name(), &hash.to_hex()[..32]);
     let step = Step { kind, name: key.clone(), action, changes, notes: draft.notes, digest };
     Ok((step, draft.state, draft.changes))
+}
+
+/// Whether concurrent edits have suspended an object. Any write would end the suspension with one side's grants.
+fn is_suspended(state: &View, kind: ObjectKind, key: &str) -> bool {
+    match kind {
+        ObjectKind::App => state.is_suspended(Client::COLLECTION, key),
+        ObjectKind::Settings => {
+            SectionName::parse(key).is_some_and(|name| state.section(&name).is_some_and(|it| it.is_suspended))
+        }
+        ObjectKind::Scope | ObjectKind::Group | ObjectKind::User => false,
+    }
 }
 
 impl Draft<'_> {

@@ -36,6 +36,9 @@ pub(crate) trait Editable: Member + Clone {
     /// Applies the rule of each field. Implementations destructure `self`, so that a new field needs a rule.
     fn merge(&mut self, theirs: &Self, merger: &mut Merger<'_>);
 
+    /// For a unit of which a configuration edited only one part, keeps the protective changes to the other parts.
+    fn keep_unedited_parts(&mut self, _applied: &Self, _current: &Self, _merger: &Merger<'_>) {}
+
     /// Whether a merged value is consistent, and not laxer than all the values from which it was made.
     fn is_safe(&self, _sources: &[&Self]) -> bool {
         true
@@ -111,6 +114,9 @@ pub(crate) fn keep_protective_changes<T: Editable>(
         let (mut value, mut merger) = (wanted.clone(), Merger::new(rivals, &mut choose));
         merger.default_lifetime_s = default_lifetime_s;
         value.merge(current, &mut merger);
+        if let Some(applied) = applied {
+            value.keep_unedited_parts(applied, current, &merger);
+        }
         (value, merger.has_rivals)
     };
     let kept = [Side::Both, Side::Theirs].into_iter().find_map(|otherwise| {

@@ -36,6 +36,27 @@ impl Merger<'_> {
     }
 }
 
+/// Removes the values of claims that were applied before, and have been removed since.
+fn keep_removals(
+    claims: &mut Option<Claims>,
+    types: &mut Option<ClaimTypes>,
+    [applied, current]: [&Option<Claims>; 2],
+) {
+    for (name, values) in applied.iter().flatten() {
+        let remains =
+            |value: &String| current.as_ref().and_then(|all| all.get(name)).is_some_and(|it| it.contains(value));
+        let Some(all) = claims else { return };
+        let Some(wanted) = all.get_mut(name).filter(|it| !it.is_empty()) else { continue };
+        wanted.retain(|value| !values.contains(value) || remains(value));
+        if wanted.is_empty() {
+            all.remove(name);
+            types.iter_mut().for_each(|types| _ = types.remove(name));
+            claims.take_if(|it| it.is_empty());
+            types.take_if(|it| it.is_empty());
+        }
+    }
+}
+
 impl Editable for Profile {
     fn merge(&mut self, theirs: &Profile, merger: &mut Merger<'_>) {
         merge_fields! { Profile, self, theirs, merger;
@@ -47,6 +68,20 @@ impl Editable for Profile {
             => except sub
         }
         self.sub = self.sub.or(theirs.sub);
+    }
+
+    fn keep_unedited_parts(&mut self, applied: &Profile, current: &Profile, merger: &Merger<'_>) {
+        keep_removals(&mut self.claims, &mut self.claim_types, [&applied.claims, &current.claims]);
+        let is_replaced = |[wanted, applied, current]: [&Option<String>; 3]| {
+            merger.rivals == Rivals::Theirs && wanted.is_some() && wanted == applied && wanted != current
+        };
+        if is_replaced([&self.email, &applied.email, &current.email]) {
+            (self.email, self.email_verified) = (current.email.clone(), current.email_verified);
+        }
+        if is_replaced([&self.phone_number, &applied.phone_number, &current.phone_number]) {
+            (self.phone_number, self.phone_number_verified) =
+                (current.phone_number.clone(), current.phone_number_verified);
+        }
     }
 
     /// A profile is never suspended, so its merged fields stay.
@@ -66,6 +101,10 @@ impl Editable for Group {
             requirement: protected;
             later: description;
         }
+    }
+
+    fn keep_unedited_parts(&mut self, applied: &Group, current: &Group, _: &Merger<'_>) {
+        keep_removals(&mut self.claims, &mut self.claim_types, [&applied.claims, &current.claims]);
     }
 
     fn withhold(&mut self) {
