@@ -145,6 +145,9 @@ impl Client {
         is_mfa: bool,
     ) -> Arc<Credential> {
         let session = SESSION.of(user, cookie).of_sign_in().needs(meets_policy(user, is_mfa)).with(is_mfa);
+        // A node that lacks the record of an exposure rejects the session if its user has a role.
+        let is_unexposed = Condition::from(self.expects(is_exposed(user)) == Some(false));
+        let session = session.needs(is_unexposed | has_no_role(user) | UNKNOWN);
         self.implies(!is_disabled(user) & meets_policy(user, is_mfa), "a session is opened");
         let session = self.issue(session.lasts(if browser.stays { 29 * DAY_S } else { 8 * HOUR_S }));
         let opened = self.snapshot().ask(OpenSession { cookie: cookie.to_owned().into() });
