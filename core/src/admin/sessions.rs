@@ -115,7 +115,10 @@ impl Decision for EndEverything {
 
     fn judge(&self, on: &Context<'_>) -> Decided<Vec<String>> {
         let names = on.state.all::<Profile>("").map(|(name, _)| name);
-        let administrators = names.filter(|name| on.state.is_admin(name)).map(|name| name.to_string()).collect();
+        // A withheld role can take effect later, with the same credentials.
+        let group = on.state.admin_group();
+        let administrators =
+            names.filter(|name| on.state.is_member(name, group)).map(|name| name.to_string()).collect();
         let mut changes = vec![Change::ReplaceWrappingKeys];
         changes.extend(Change::revoke(Revocation::Everything, on.state));
         Ok((administrators, changes))
