@@ -512,8 +512,18 @@ fn withheld_role_is_noted_until_the_credentials_are_accepted() {
     for _ in 0..2 {
         assert_eq!(apply(&mut world, &files, ""), ["role_withheld"]);
     }
+    let on = Context { state: &world.view, known: &Known::default(), now: world.reading(), crypto: &world.crypto };
+    let Outcome::Done { answer: Ok(to_reset), .. } = EndEverything.decide(&on) else { panic!("it cannot fail") };
+    assert!(to_reset.contains(&"bob".to_owned()), "a compromise also affects a withheld role");
     make(&mut world, &SetMembership { user: "bob".into(), group: admins, belongs: true });
     assert!(apply(&mut world, &files, "").is_empty());
+}
+
+#[test]
+fn groups_that_differ_in_case_are_both_created() {
+    let mut world = applied();
+    apply(&mut world, &with(json!({ "group/Qa": {}, "group/qa": {} })), "");
+    assert_eq!(Vec::from_iter(world.view.similar_groups()), [["Qa", "qa"]]);
 }
 
 #[test]

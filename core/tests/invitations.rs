@@ -123,7 +123,7 @@ fn visitor_cannot_choose_a_former_reserved_or_misleading_name() {
         let fault = cluster.ask(1, form(&invitation, name)).expect_err(name);
         assert!(matches!(&fault, InvitationFault::Invalid(invalid) if invalid.field == "user"), "{name}: {fault}");
     }
-    for name in ["gina", "jörg.m-2", "иван", "लक्ष्मी"] {
+    for name in ["gina", "o'brien", "jörg.m-2", "иван", "लक्ष्मी"] {
         cluster.ask(1, UseInvitation { name: "a\u{202e}b".into(), ..form(&invitation, name) }).expect(name);
         let profile = cluster.nodes[1].view.user(name).expect("the visitor joined").profile;
         assert_eq!([profile.name.as_deref(), profile.chosen_name.as_deref()], [Some("ab"); 2]);

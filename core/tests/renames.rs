@@ -8,8 +8,8 @@ use symbolon_core::ask::{Attested, Change, Context, Inquiry, Known, Outcome, Que
 use symbolon_core::config::{Config, Upstream, Without};
 use symbolon_core::login::LogIn;
 use symbolon_core::state::{
-    Capability, Client, Group, MAX_ALIASES, Membership, Namespace, PeopleIndex, PeopleSlice, Profile, ProfileSource,
-    View,
+    Capability, Client, Group, MAX_ALIASES, Membership, NameCollision, Namespace, PeopleIndex, PeopleSlice, Profile,
+    ProfileSource, View,
 };
 
 use crate::common::cluster::Cluster;
@@ -24,7 +24,7 @@ fn add(cluster: &mut Cluster, place: usize, name: &str) -> Result<(), Refusal> {
 }
 
 fn add_group(cluster: &mut Cluster, place: usize, name: &str) -> Result<(), Refusal> {
-    cluster.ask(place, EditGroup { name: name.into(), fields: json!({}) }).map(drop)
+    cluster.ask(place, AddGroup(EditGroup { name: name.into(), fields: json!({}) })).map(drop)
 }
 
 fn user(user: &str, name: &str) -> RenameUser {
@@ -236,7 +236,7 @@ fn apps_receive_original_names_unless_they_are_switched() {
 fn directory_sign_in(flow: &mut Flow, typed: &str, (name, id): (&str, &str)) -> Option<String> {
     let (question, mut known) =
         (LogIn { username: typed.into(), password: "hers".to_owned().into() }, Known::default());
-    let claims = json!({ "preferred_username": name, "symbolon:groups": ["crew"] });
+    let claims = json!({ "preferred_username": name, "symbolon:groups": ["crew"], "teams": ["fin"] });
     let person = Attested::Person { subject: id.into(), claims: claims.as_object().expect("an object").clone() };
     loop {
         let world = &flow.world;
@@ -284,7 +284,7 @@ fn directory_user_signs_in_with_the_new_name_and_the_directory_takes_no_alias() 
 #[test]
 fn groups_that_already_collide_keep_working_but_get_no_further_namesake() {
     let mut cluster = cluster();
-    assert_eq!(add_group(&mut cluster, 0, "Staff"), Err(Refusal::Exists { what: "group", name: "staff".into() }));
+    assert_eq!(add_group(&mut cluster, 0, "Staff"), Err(Refusal::Collision(NameCollision::Group("staff".into()))));
     partitioned(&mut cluster, |cluster| {
         add_group(cluster, 0, "Ops").expect("free on this side");
         add_group(cluster, 1, "ops").expect("free on this side");
@@ -309,6 +309,7 @@ fn verified_addresses_and_former_names_are_withheld_by_claimant() {
     cluster.ask(0, DeleteUser { name: "tom".into() }).expect("the user exists");
     for (by, gets_former_name) in [
         (Administrator, true),
+        (Automation, true),
         (UsersFile, true),
         (Rename("eva"), true),
         (Directory, true),
@@ -317,7 +318,30 @@ fn verified_addresses_and_former_names_are_withheld_by_claimant() {
         (Visitor, false),
     ] {
         let is_free = |name| view(&cluster).claim_name(symbolon_core::state::Namespace::Users, name, by).is_ok();
-        assert_eq!(["new", "Ada@example.org", "Tom"].map(is_free), [true, false, gets_former_name], "{by:?}");
+        assert_eq!(
+            ["new", "Ada@example.org", "Tom"].map(is_free),
+            [true, by == UsersFile, gets_former_name],
+            "{by:?}"
+        );
     }
     cluster.ask(0, user("ada", "ada@example.org")).expect("her own address");
+}
+
+#[test]
+fn mapping_and_directory_create_their_own_spelling_of_a_group() {
+    let mut flow = Flow::new();
+    Arc::make_mut(&mut flow.world.view.config).directory = Some(Upstream {
+        name: "directory".into(),
+        issuer: "directory".into(),
+        adds_users: true,
+        groups_claim: "teams".into(),
+        groups: vec![("fin".into(), "finance".into())],
+        ..Upstream::default()
+    });
+    for name in ["Crew", "Finance"] {
+        flow.world.put(name, &Group::default());
+    }
+    directory_sign_in(&mut flow, "ada", ("ada", "1")).expect("her first sign-in");
+    assert_eq!(Vec::from_iter(flow.world.view.groups_of("ada")), ["crew", "finance"]);
+    assert_eq!(Vec::from_iter(flow.world.view.similar_groups()), [["Crew", "crew"], ["Finance", "finance"]]);
 }

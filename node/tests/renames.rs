@@ -93,3 +93,23 @@ fn commands_rename_and_accept_new_group_names_in_lists() {
     run("user set anna groups-=crew");
     assert_eq!(run("user show eva")["groups"], json!([]));
 }
+
+#[test]
+fn commands_handle_group_names_that_differ_in_case() {
+    let node = Solo::start("");
+    let run = |command: &str| node.tells(&command.split(' ').collect::<Vec<_>>(), "");
+    let stderr = |command: &str, code| {
+        let output = node.runs(&command.split(' ').collect::<Vec<_>>(), "");
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        String::from_utf8(output.stderr).expect("text")
+    };
+    run("group add Grafana-Admins");
+    assert!(stderr("group add grafana-admins", 1).contains("Grafana-Admins"));
+    run("app add wiki redirect_uris=https://wiki.example/cb for=admins");
+    for (added, warns) in [("grafana-admins", true), ("Grafana-Admins", false)] {
+        assert_eq!(stderr(&format!("app set wiki for+={added}"), 0).contains("for+=Grafana-Admins"), warns);
+        assert_eq!(run("app set wiki for-=grafana-admins")["for"], json!(["admins"]));
+    }
+    stderr("app add grafana https://grafana.example", 0);
+    assert!(stderr("status", 0).contains("Grafana-Admins, grafana-admins"));
+}

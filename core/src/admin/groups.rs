@@ -17,6 +17,10 @@ pub struct EditGroup {
     pub fields: Json,
 }
 
+/// Like [`EditGroup`], but refuses a new name that differs from another group's only in case.
+#[derive(Debug)]
+pub struct AddGroup(pub EditGroup);
+
 /// Deletes a group with all its memberships, so that a later group of the same name begins without members.
 #[derive(Debug)]
 pub struct DeleteGroup {
@@ -46,13 +50,34 @@ impl Decision for EditGroup {
     }
 
     fn judge(&self, on: &Context<'_>) -> Decided<Group> {
+        self.save(on, Claimant::Automation)
+    }
+}
+
+impl Decision for AddGroup {
+    type Value = Group;
+    type Fault = Refusal;
+
+    const NAME: &'static str = EditGroup::NAME;
+
+    fn subject(&self) -> String {
+        self.0.subject()
+    }
+
+    fn judge(&self, on: &Context<'_>) -> Decided<Group> {
+        self.0.save(on, Claimant::Administrator)
+    }
+}
+
+impl EditGroup {
+    fn save(&self, on: &Context<'_>, by: Claimant<'_>) -> Decided<Group> {
         let known = on.state.get::<Group>(&self.name);
         let group = patched("group", known.unwrap_or(&Group::default()), &self.fields)?;
         if known.is_some() {
             let change = Change::edit(on.state, &self.name, &group)?;
             return Ok((group, change.into_iter().collect()));
         }
-        on.state.claim_name(Namespace::Groups, &self.name, Claimant::Administrator).map_err(Refusal::from)?;
+        on.state.claim_name(Namespace::Groups, &self.name, by).map_err(Refusal::from)?;
         let mut changes = vec![Change::put(self.name.as_str(), &group)?];
         changes.extend(Change::clear_former_groups(on.state, &[&self.name]));
         Ok((group, changes))

@@ -313,10 +313,9 @@ impl Decision for UseInvitation {
             let question = AddUser { name, profile: json!(profile), groups, password };
             question.add(on, Claimant::Visitor).map_err(|stop| stop.map(as_form_fault))
         };
-        // Every field is checked before the slow work.
-        add(None)?;
         state.check_new_password(&user, &profile, &self.password).map_err(Invalid::from)?;
-        check_directory(on, &user)?;
+        // Claiming the name reads all profiles, so it happens once: after the cheap checks, and before the slow work.
+        check_directory(on, &user).or_else(|stop| add(None).and(Err(stop)))?;
         let (sub, mut changes) = add(Some(Password::Plain(self.password.clone())))?;
         // A membership that an older build left behind has no subject, and would apply to the new owner of the name.
         let prefix = Membership::prefix(&user);

@@ -39,7 +39,7 @@ pub use authorize::{OnBehalfOf, Principal, RecheckOnBehalfOf, authorize};
 pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 pub use conflicts::ResolveConflict;
 pub use factors::ResetFactors;
-pub use groups::{DeleteGroup, EditGroup, SetMembership};
+pub use groups::{AddGroup, DeleteGroup, EditGroup, SetMembership};
 pub use hosts::{HostFault, JoinByHost};
 pub use invitations::{
     CreateInvitation, INVITATION_PATH, InvitationFault, NewInvitation, ReadInvitation, RevokeInvitation,

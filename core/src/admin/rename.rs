@@ -39,6 +39,7 @@ impl Decision for RenameUser {
         let claimed = before.claim_name(Namespace::Users, &self.name, Claimant::Rename(&self.user));
         let name = match claimed {
             Ok(name) | Err(NameFault::Taken(_, name)) => name,
+            Err(NameFault::Collision(_)) => form(&self.name),
             Err(NameFault::Invalid(_)) => String::new(),
         };
         details(before.user_name(&self.user), &name)
@@ -111,10 +112,10 @@ pub(super) fn check_supported(state: &View) -> Result<(), Refusal> {
     Err(Refusal::invalid("nodes", problem))
 }
 
-/// Replaces a group's alias or other spelling by its key. A name that is stored already stays, so that saving a list
+/// Replaces a group's alias by its key. A name that is stored already stays, so that saving a list
 /// again never changes its meaning.
 pub(super) fn stored_group<'a>(state: &View, typed: &str, mut stored: impl Iterator<Item = &'a String>) -> String {
-    if stored.any(|name| name == typed) { typed } else { state.meant_group(typed) }.to_owned()
+    if stored.any(|name| name == typed) { typed } else { state.group_key(typed) }.to_owned()
 }
 
 fn details(former: &str, name: &str) -> Details {

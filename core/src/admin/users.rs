@@ -311,9 +311,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
             changes.extend(person(&user.name, profile, sub, Some(user.password_hash.clone()), now)?);
             for group in &user.groups {
                 check_name("group", group)?;
-                // A different spelling never grants a role.
-                let meant = state.meant_group(group);
-                let group = if state.confers_role(meant) { state.group_key(group) } else { meant };
+                let group = state.group_key(group);
                 let is_missing = state.get::<Group>(group).is_none();
                 if is_missing && state.claim_name(Namespace::Groups, group, Claimant::UsersFile).is_err() {
                     continue;

@@ -28,7 +28,7 @@ pub use revoking::is_revocation;
 
 use crate::crypto::Crypto;
 use crate::fault::Invalid;
-use crate::state::{NameFault, Permission, TokenAccess, TokenDenial, View, WriteKind};
+use crate::state::{NameCollision, NameFault, Permission, TokenAccess, TokenDenial, View, WriteKind};
 use crate::time::Now;
 
 /// Named fields that a line of the audit trail records besides the subject. Never a secret.
@@ -149,6 +149,9 @@ pub enum Refusal {
     /// The signed-in user may not make the change.
     #[error(transparent)]
     Denied(#[from] UserDenial),
+    /// The name could be mistaken for another.
+    #[error(transparent)]
+    Collision(NameCollision),
 }
 
 /// Why a user may not make an administrative request.
@@ -178,6 +181,7 @@ impl From<NameFault> for Refusal {
     fn from(fault: NameFault) -> Refusal {
         match fault {
             NameFault::Taken(namespace, name) => Refusal::Exists { what: namespace.noun(), name },
+            NameFault::Collision(collision) => Refusal::Collision(collision),
             NameFault::Invalid(invalid) => invalid.into(),
         }
     }

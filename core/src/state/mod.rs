@@ -127,7 +127,7 @@ pub use mcp::{McpClientKind, McpServerMark, canonical_mcp_resource, mcp_client_k
 pub use member::{Collection, ConflictRule, Kind, Member, Plain, PlainKind, Release, TABLE, schema_of};
 pub use merge::{Conflict, ConflictVersion, MergeIndex};
 pub(crate) use merge::{Editable, keep_protective_changes};
-pub use naming::{Claimant, NameFault};
+pub use naming::{Claimant, NameCollision, NameFault};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub(crate) use node_invitation::{NodeInvitation, NodeInviter};
 pub use ownership::{AppliedMark, ObjectKind, Ownership};

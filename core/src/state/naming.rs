@@ -1,6 +1,8 @@
 //! Decides whether a user or a group may get a name. Every creation and rename calls [`View::claim_name`]. Stored names
 //! are never checked again, so those that already collide keep working.
 
+use std::collections::BTreeMap;
+
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
@@ -32,13 +34,16 @@ const RESERVED: &[&str] = &[
     "webmaster",
 ];
 /// The characters other than letters and digits in a visitor's username.
-const PUNCTUATION: [char; 3] = ['.', '-', '_'];
+const PUNCTUATION: [char; 4] = ['.', '-', '_', '\''];
 
 /// Who chooses a name, which determines how strictly it is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claimant<'a> {
-    /// An administrator, directly or through an import, a configuration or a group mapping.
+    /// An administrator who types the name.
     Administrator,
+    /// An import, a configuration, a group mapping, a recipe or a script. Rules and policies may depend on the exact
+    /// spelling of its groups.
+    Automation,
     /// The users file, whose names are stored as written.
     UsersFile,
     /// An administrator who renames the user or the group with this key.
@@ -58,6 +63,21 @@ pub enum NameFault {
     Taken(Namespace, String),
     /// The name is not acceptable.
     Invalid(Invalid),
+    /// The name could be mistaken for another.
+    Collision(NameCollision),
+}
+
+/// Why a name that no user or group has is unavailable.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NameCollision {
+    /// Another user signs in with this address.
+    #[error("the username {0:?} is another user's verified email address: choose a different name")]
+    Address(String),
+    /// The group with this key has the same normalized name.
+    #[error(
+        "the name differs from that of group {0:?} only in case or spacing: use that group, or choose a different name"
+    )]
+    Group(String),
 }
 
 impl From<Invalid> for NameFault {
@@ -78,17 +98,22 @@ impl View {
     /// # Errors
     /// If the name is malformed, or not available to this claimant.
     pub fn claim_name(&self, namespace: Namespace, typed: &str, by: Claimant<'_>) -> Result<String, NameFault> {
-        let (name, holder) = match (namespace, by) {
+        match (namespace, by) {
             // An owner can always return to its key, even if that is not normalized or collides with another.
-            (Namespace::Users, Claimant::Rename(key)) if is_same(typed, key) => return Ok(key.to_owned()),
-            (Namespace::Groups, Claimant::Rename(key)) if typed == key => return Ok(key.to_owned()),
-            (Namespace::Users, _) => (username(typed, by), self.user_collision(typed, by)),
-            (Namespace::Groups, _) => (Ok(typed.to_owned()), self.group_collision(typed, by)?),
-        };
-        match holder {
-            Some(spelling) => Err(NameFault::Taken(namespace, spelling)),
-            None => Ok(name?),
+            (Namespace::Users, Claimant::Rename(key)) if is_same(typed, key) => Ok(key.to_owned()),
+            (Namespace::Groups, Claimant::Rename(key)) if typed == key => Ok(key.to_owned()),
+            (Namespace::Users, _) => self.claim_username(typed, by),
+            (Namespace::Groups, _) => self.check_group_name(typed, by).map(|()| typed.to_owned()),
         }
+    }
+
+    /// The sets of groups whose keys have the same normalized form. This reads all group keys once.
+    pub fn similar_groups(&self) -> impl Iterator<Item = Vec<&str>> {
+        let mut by_form = BTreeMap::<String, Vec<&str>>::new();
+        for key in self.ids(Group::COLLECTION, "") {
+            by_form.entry(form(key)).or_default().push(key);
+        }
+        by_form.into_values().filter(|keys| keys.len() > 1)
     }
 
     /// Like [`View::group_key`], but also finds the only group whose key differs from the text in case. It reads all
@@ -102,16 +127,22 @@ impl View {
         namesakes.next().filter(|_| namesakes.next().is_none()).unwrap_or(key)
     }
 
-    fn user_collision(&self, typed: &str, by: Claimant<'_>) -> Option<String> {
+    fn claim_username(&self, typed: &str, by: Claimant<'_>) -> Result<String, NameFault> {
         if let Some(key) = self.key_namesake(typed).filter(|key| !by.owns(key)) {
-            return Some(key.to_string());
+            return Err(NameFault::Taken(Namespace::Users, key.to_string()));
         }
         let name = form(typed);
+        if self.alias_owners(Namespace::Users, &name).iter().any(|(key, _)| !by.owns(key)) {
+            return Err(NameFault::Taken(Namespace::Users, name));
+        }
+        let spelling = username(typed, by)?;
         let owner = if let Claimant::Rename(key) = by { key } else { "" };
-        let is_in_use = self.alias_owners(Namespace::Users, &name).iter().any(|(key, _)| !by.owns(key))
-            || self.is_address_of_another(&name, owner);
-        let is_withheld = || match by {
-            Claimant::Administrator | Claimant::UsersFile | Claimant::Rename(_) => false,
+        // Only the operator writes the users file, and an entry that is skipped is never imported.
+        if by != Claimant::UsersFile && self.is_address_of_another(&name, owner) {
+            return Err(NameFault::Collision(NameCollision::Address(name)));
+        }
+        let is_withheld = match by {
+            Claimant::Administrator | Claimant::Automation | Claimant::UsersFile | Claimant::Rename(_) => false,
             Claimant::Directory => self.has_leftovers(&name) || self.has_leftovers(typed),
             Claimant::Provider(former) => {
                 self.has_leftovers(&name)
@@ -126,7 +157,7 @@ impl View {
                     || self.is_display_name(&name)
             }
         };
-        (is_in_use || is_withheld()).then_some(name)
+        if is_withheld { Err(NameFault::Taken(Namespace::Users, name)) } else { Ok(spelling) }
     }
 
     /// Whether the users file lists a name, or cells that a new user would inherit remain under it.
@@ -160,33 +191,38 @@ impl View {
         self.display_names_with(first, &PeopleSlice::after("")).any(|shown| words(shown) == wanted)
     }
 
-    fn group_collision(&self, name: &str, by: Claimant<'_>) -> Result<Option<String>, Invalid> {
+    fn check_group_name(&self, name: &str, by: Claimant<'_>) -> Result<(), NameFault> {
         if let Claimant::Rename(key) = by {
             check_name("name", name)?;
             check_visible("name", name)?;
             if self.is_name_of_role(name, key) {
                 let problem =
                     "this name is reserved for the administrator or help desk group: choose a different name";
-                return Err(Invalid::new("name", problem));
+                return Err(Invalid::new("name", problem).into());
             }
         } else {
             check_name("group", name)?;
             // No other group's name may prevent a role's group from being created.
             if self.confers_role(name) && self.value(Group::COLLECTION, name).is_none() {
-                return Ok(None);
+                return Ok(());
             }
         }
-        if let Some(key) = self.group_namesakes(name).find(|key| !by.owns(key)) {
-            return Ok(Some(key.to_owned()));
+        let aliases = self.alias_owners(Namespace::Groups, name);
+        if self.value(Group::COLLECTION, name).is_some()
+            || aliases.iter().any(|(key, alias)| !by.owns(key) && alias.name != *key)
+        {
+            return Err(NameFault::Taken(Namespace::Groups, name.to_owned()));
         }
-        if self.alias_owners(Namespace::Groups, name).iter().any(|(key, _)| !by.owns(key)) {
-            return Ok(Some(name.to_owned()));
+        if matches!(by, Claimant::Administrator | Claimant::Rename(_))
+            && let Some(key) = self.group_namesakes(name).find(|key| !by.owns(key))
+        {
+            return Err(NameFault::Collision(NameCollision::Group(key.to_owned())));
         }
         if matches!(by, Claimant::Rename(key) if self.is_referenced(name, key)) {
             let problem = "an access rule or a group mapping already uses this name: remove it there, or choose a different name";
-            return Err(Invalid::new("name", problem));
+            return Err(Invalid::new("name", problem).into());
         }
-        Ok(None)
+        Ok(())
     }
 
     /// Whether a rule or a mapping uses a name for a group that does not exist yet, and so not for the group `key`.
@@ -208,7 +244,9 @@ fn username(typed: &str, by: Claimant<'_>) -> Result<String, Invalid> {
         Claimant::UsersFile => check_name("user", typed).map(|()| typed.to_owned()),
         Claimant::Rename(_) => new_login_name(typed).map_err(|invalid| Invalid::new("name", invalid.problem)),
         Claimant::Visitor => new_login_name(typed).and_then(|name| check_visitor_characters(&name).map(|()| name)),
-        Claimant::Administrator | Claimant::Directory | Claimant::Provider(_) => new_login_name(typed),
+        Claimant::Administrator | Claimant::Automation | Claimant::Directory | Claimant::Provider(_) => {
+            new_login_name(typed)
+        }
     }
 }
 
@@ -227,7 +265,7 @@ fn check_visitor_characters(name: &str) -> Result<(), Invalid> {
         || is_mixed
     {
         let problem = "the username must begin with a letter or a digit, and contain only letters of one alphabet, \
-                       digits, dots, hyphens and underscores";
+                       digits, dots, hyphens, underscores and apostrophes";
         return Err(Invalid::new("user", problem));
     }
     Ok(())

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::{Consequence, GroupRecord, Pass, Problem, check_same_mapping, taken};
+use super::{Consequence, GroupRecord, Pass, Problem, check_same_mapping};
 use crate::admin::merged;
 use crate::ask::Change;
-use crate::state::name::is_same;
 use crate::state::text::check_name;
 use crate::state::{AppRule, Claimant, Client, Group, ImportMarker, Member, Namespace, Plain, Scope, View};
 
@@ -86,7 +85,7 @@ impl<'a> Pass<'a> {
             self.report.groups.skipped += 1;
             return Ok(());
         }
-        let mapped = options.groups.map.get(name).map(|mapped| state.meant_group(mapped));
+        let mapped = options.groups.map.get(name).map(|mapped| state.group_key(mapped));
         if options.has_marker(state, KIND, name) {
             self.report.groups.already_imported += 1;
             return check_same_mapping(KIND, mapped, options.imported_as(state, KIND, name));
@@ -120,19 +119,18 @@ impl<'a> Pass<'a> {
                  --map-group OLD=NEW, or map it to that role's group and add --administrators"
             )));
         }
-        let exists = state.get::<Group>(state.meant_group(key)).is_some();
+        let exists = state.get::<Group>(state.group_key(key)).is_some();
         if exists && !is_mapped {
-            self.report.joinable_groups.extend((!state.confers_role(state.meant_group(key))).then(|| key.to_owned()));
+            self.report.joinable_groups.extend((!state.confers_role(state.group_key(key))).then(|| key.to_owned()));
             return Err(Problem(format!(
                 "the group {key:?} already exists here: join it with --map-group NAME=NAME, choose another name \
                  with --map-group OLD=NEW, or leave it out with --skip-group"
             )));
         }
-        if exists || self.new_groups.contains(key) {
-            return Ok(());
+        if !exists {
+            state.claim_name(Namespace::Groups, key, Claimant::Automation)?;
         }
-        state.claim_name(Namespace::Groups, key, Claimant::Administrator)?;
-        self.new_groups.iter().find(|new| is_same(new, key)).map_or(Ok(()), |new| Err(taken(KIND, new)))
+        Ok(())
     }
 
     fn create_group(&mut self, key: &str, mut group: Group) -> Result<(), Problem> {
@@ -161,7 +159,7 @@ impl<'a> Pass<'a> {
             Some(key) if state.confers_role(key) && !options.administrators => Target::WithheldRole(key.to_owned()),
             Some(key) => Target::Group(key.to_owned()),
             None if self.assumes_earlier_batches => {
-                Target::Group(state.meant_group(options.groups.mapped(name)).to_owned())
+                Target::Group(state.group_key(options.groups.mapped(name)).to_owned())
             }
             None => return Err(Problem(format!("the group {name:?} must be imported in this or an earlier batch"))),
         };

@@ -23,7 +23,7 @@ use crate::ask::{Change, Context, Decided, Decision, Details, Refusal};
 use crate::config::MAX_IMPORT_BATCH;
 use crate::fault::Invalid;
 use crate::state::text::check_name;
-use crate::state::{Collection, ImportMarker, Member, NameFault, View};
+use crate::state::{Collection, ImportMarker, Member, NameCollision, NameFault, View};
 
 /// Writes a batch of records, or nothing if any of them has an error.
 pub struct Import {
@@ -195,6 +195,11 @@ impl From<NameFault> for Problem {
     fn from(fault: NameFault) -> Problem {
         match fault {
             NameFault::Taken(namespace, name) => taken(namespace.noun(), &name),
+            NameFault::Collision(NameCollision::Group(key)) => taken(groups::KIND, &key),
+            NameFault::Collision(NameCollision::Address(name)) => Problem(format!(
+                "the username {name:?} is another user's verified email address: choose another name with \
+                 --map-user OLD=NEW, or leave it out with --skip-user"
+            )),
             NameFault::Invalid(invalid) => invalid.into(),
         }
     }

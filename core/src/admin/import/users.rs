@@ -14,8 +14,8 @@ use crate::mutants::{self, Mutant};
 use crate::state::name::{self, form};
 use crate::state::text::check_name;
 use crate::state::{
-    AppDenial, Claimant, Client, FormerSubjects, Group, ImportMarker, Member, Membership, Namespace, Profile, Sub,
-    SubjectOwner, SubjectUse, View,
+    AppDenial, Claimant, Client, FormerSubjects, Group, ImportMarker, Member, Membership, NameCollision, NameFault,
+    Namespace, Profile, Sub, SubjectOwner, SubjectUse, View,
 };
 
 /// The kinds of a user's marker: for a user whom the source identifies by `sub`, and for one who has only a name.
@@ -66,7 +66,10 @@ impl<'a> Pass<'a> {
 
     fn create_user(&mut self, position: usize, user: &'a UserRecord, typed: &str) -> Result<(), Problem> {
         let (state, first_change) = (self.on.state, self.changes.len());
-        let name = state.claim_name(Namespace::Users, typed, Claimant::Administrator)?;
+        let name = state.claim_name(Namespace::Users, typed, Claimant::Automation)?;
+        if self.verified_addresses.contains(&name) {
+            return Err(NameFault::Collision(NameCollision::Address(name)).into());
+        }
         let mut profile = profile_of(user, typed, &name)?;
         let by_app = self.app_subjects(user, |id| self.is_app_of_source(id));
         let (email, is_disabled, source) = (profile.email.as_deref(), user.disabled, &self.options.source);

@@ -7,7 +7,6 @@ use super::{Vouched, is_directory};
 use crate::ask::Change;
 use crate::config::{Upstream, UpstreamProtocol};
 use crate::mutants::{self, Mutant};
-use crate::state::name::{form, is_same};
 use crate::state::{Claimant, Group, Membership, Namespace, Sub, UpstreamIdentity, View};
 
 impl Vouched {
@@ -31,18 +30,13 @@ impl Vouched {
         // A group that has become a role group keeps the members that the directory added before.
         let is_kept = |group: &str| given.contains(group) && belongs(group) && !mapped.contains(group);
         let own = self.own_groups(state, upstream, is_kept);
-        let mut wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
-        // Of several spellings of one new name, only the first becomes a group.
-        let mut new = BTreeSet::new();
-        wanted.retain(|group| {
-            state.get::<Group>(group).is_some() || state.confers_role(group) || new.insert(form(group))
-        });
+        let wanted: BTreeSet<String> = own.iter().cloned().chain(self.mapped_groups(state, upstream)).collect();
 
         // A user who was in one of the directory's groups before the directory listed it for them stays a member when
         // the directory stops listing it.
         let is_new = |group: &str| !belongs(group) || mutants::on(Mutant::DirectoryTakesAll);
         let gives = |group: &&String| !mapped.contains(group.as_str()) && (given.contains(*group) || is_new(group));
-        let gives: BTreeSet<String> = own.intersection(&wanted).filter(gives).cloned().collect();
+        let gives: BTreeSet<String> = own.iter().filter(gives).cloned().collect();
 
         let mut changes = create_missing(state, upstream, user, &wanted);
         let enters = wanted.iter().filter(|group| !belongs(group));
@@ -78,10 +72,10 @@ impl Vouched {
         let named = self.texts(&upstream.groups_claim);
         let mapped = upstream.groups.iter().filter(|(value, _)| contains(upstream, &named, value));
         let keys = mapped.map(|(_, group)| state.group_key(group));
-        keys.filter(|group| is_usable(state, group, Claimant::Administrator)).map(str::to_owned).collect()
+        keys.filter(|group| is_usable(state, group, Claimant::Automation)).map(str::to_owned).collect()
     }
 
-    /// The groups that have the same names here as in the directory. Case is ignored unless there is an exact match. Nobody becomes an
+    /// The groups that have the same names here as in the directory. If a group exists in lower case, all spellings mean that one. Nobody becomes an
     /// administrator or a helper just because a group elsewhere has the right name, so a role group is included only if `is_kept`.
     pub(in crate::login) fn own_groups(
         &self,
@@ -95,9 +89,7 @@ impl Vouched {
         let here = |name: &str| {
             let small = name.to_lowercase();
             let is_small = state.get::<Group>(name).is_none() && state.get::<Group>(&small).is_some();
-            // An alias is not followed, because renaming a local group must not give it the directory's members.
-            let namesake = || Some(state.meant_group(name)).filter(|key| is_same(key, name));
-            if is_small { small } else { namesake().unwrap_or(name).to_owned() }
+            if is_small { small } else { name.to_owned() }
         };
         let powers = [state.admin_group(), state.helper_group()].map(|group| group.to_lowercase());
         let has_power = |name: &String| powers.contains(&name.to_lowercase()) && !is_kept(name);
@@ -105,10 +97,7 @@ impl Vouched {
         // A directory group with the same name must not bypass the HBAC rules.
         let hbac = upstream.hbac_group().map(|group| state.group_key(group));
         let own = self.texts(Vouched::OWN_GROUPS).into_iter().map(here).filter(is_usual);
-        own.filter(|name| {
-            hbac.is_none_or(|hbac| name != hbac && (!is_same(name, hbac) || state.get::<Group>(name).is_some()))
-        })
-        .collect()
+        own.filter(|name| Some(name.as_str()) != hbac).collect()
     }
 }
 

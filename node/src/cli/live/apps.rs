@@ -279,7 +279,7 @@ pub(super) async fn register(
         show::line(&format!("registered {id}{}", holders(node, &applied.receipt).await))?;
     }
     let client = applied.reply.decode()?;
-    clients::warn(&client);
+    clients::warn(node, &client).await;
     Ok((client, applied))
 }
 

@@ -146,7 +146,7 @@ impl ClientCommand {
         let done = format!("registered client {name}");
         let applied = made(node, ("POST", "/api/admin/clients"), Some(&Value::Object(profile)), &wait).await?;
         show_secret(node, &applied, &done).await?;
-        warn(&applied.reply.decode()?);
+        warn(node, &applied.reply.decode()?).await;
         applied.replicated
     }
 }
@@ -165,7 +165,7 @@ async fn set(node: &RemoteNode, id: &str, typed: &[String], wait: &WaitArgs) -> 
     };
     let path = format!("/api/admin/clients/{}", segment(id));
     let applied = edit::update(node, ("PATCH", &path), fields.reads(), wait, derive).await?;
-    warn(&applied.report(node, &format!("updated client {id}"), UNCHANGED).await?.decode()?);
+    warn(node, &applied.report(node, &format!("updated client {id}"), UNCHANGED).await?.decode()?).await;
     Ok(())
 }
 
@@ -311,7 +311,7 @@ async fn show_secret(node: &RemoteNode, applied: &Applied, done: &str) -> Result
 }
 
 /// Warns about concurrent rules, and about scopes and groups that do not exist. These may be added later, or be misspelt.
-pub(super) fn warn(client: &ClientResponse) {
+pub(super) async fn warn(node: &RemoteNode, client: &ClientResponse) {
     if !client.for_each_of.is_empty() {
         let lists = json!(client.for_each_of);
         eprintln!(
@@ -325,7 +325,5 @@ pub(super) fn warn(client: &ClientResponse) {
              with `symbolon scope add {scope}`"
         );
     }
-    for group in &client.undefined_groups {
-        eprintln!("symbolon: warning: group {group} does not exist; create it with `symbolon group add {group}`");
-    }
+    super::names::warn_of_undefined(node, &client.undefined_groups).await;
 }

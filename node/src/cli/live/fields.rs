@@ -75,7 +75,7 @@ impl FieldArguments {
     pub(super) async fn applied_to(&self, node: &RemoteNode, stored: &Value) -> Result<Map<String, Value>, Failure> {
         let mut fields = self.fields.clone();
         for (name, how, mut values) in self.changes.clone() {
-            super::names::resolve_groups(node, &name, &mut values, &stored[&name]).await?;
+            super::names::resolve_groups(node, &name, matches!(how, How::Take), &mut values, &stored[&name]).await?;
             let list = Fields::changed(&name, fields.get(&name).unwrap_or(&stored[&name]), how, &values);
             fields.extend(list.map(|list| (name, list)));
         }

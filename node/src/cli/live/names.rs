@@ -2,11 +2,13 @@
 //! names, and add the current ones in further fields.
 
 use serde_json::{Value, json};
+use symbolon_api::groups::GroupResponse;
 use symbolon_api::names::{NameConflict, NewName};
+use symbolon_core::state::name::form;
 
 use super::reach::{RemoteNode, segment};
 use super::show::{TableColumn, printable};
-use super::{WaitArgs, change};
+use super::{WaitArgs, all, change};
 use crate::cli::Failure;
 
 /// The fields with original names, each with the field that has the current ones after a rename.
@@ -43,10 +45,10 @@ pub(super) fn show_list<T>(
     super::show_list(node, entries, columns)
 }
 
-/// The original name of a group. An unknown name is returned unchanged.
-async fn group_key(node: &RemoteNode, typed: &str) -> Result<String, Failure> {
+/// The original name of a group, if it exists.
+async fn group_key(node: &RemoteNode, typed: &str) -> Result<Option<String>, Failure> {
     let answer = node.answer(("GET", &format!("/api/admin/groups/{}", segment(typed))), None).await?;
-    Ok(answer.body["name"].as_str().filter(|_| answer.status == 200).unwrap_or(typed).to_owned())
+    Ok(answer.body["name"].as_str().filter(|_| answer.status == 200).map(str::to_owned))
 }
 
 /// The original names of these groups. Those in `known` need no request.
@@ -57,25 +59,47 @@ pub(super) async fn group_keys(
 ) -> Result<Vec<String>, Failure> {
     let mut keys = Vec::new();
     for group in typed {
-        keys.push(if known.contains(group) { group.clone() } else { group_key(node, group).await? });
+        let key = if known.contains(group) { None } else { group_key(node, group).await? };
+        keys.push(key.unwrap_or_else(|| group.clone()));
     }
     Ok(keys)
 }
 
-/// If a field lists groups, replaces the values by original names, so that `for-=NAME` finds a renamed group.
+/// If a field lists groups, replaces the values by original names, so that `for-=NAME` finds a renamed group. A removal
+/// that names no group applies to the list's entry that differs only in case.
 pub(super) async fn resolve_groups(
     node: &RemoteNode,
     field: &str,
+    is_removal: bool,
     values: &mut [Value],
     stored: &Value,
 ) -> Result<(), Failure> {
     let is_stored = |value: &Value| stored.as_array().is_some_and(|stored| stored.contains(value));
     for value in values.iter_mut() {
         if let Some(typed) = value.as_str().filter(|_| GROUP_LISTS.contains(&field) && !is_stored(value)) {
-            *value = group_key(node, typed).await?.into();
+            let mut listed = stored.as_array().into_iter().flatten().filter_map(Value::as_str);
+            let similar = listed.find(|name| is_removal && form(name) == form(typed));
+            let key = group_key(node, typed).await?;
+            *value = key.as_deref().or(similar).unwrap_or(typed).into();
         }
     }
     Ok(())
+}
+
+/// Warns about the groups in an access rule that do not exist.
+pub(super) async fn warn_of_undefined(node: &RemoteNode, undefined: &[String]) {
+    if undefined.is_empty() {
+        return;
+    }
+    // The change is already saved, so a failure here only makes the advice less specific.
+    let groups = all::<GroupResponse>(node, "groups").await.unwrap_or_default();
+    for group in undefined {
+        let remedy = match groups.iter().find(|(other, _)| form(&other.name) == form(group)) {
+            Some((other, _)) => format!("if you mean {0}, set `for+={0} for-={group}`", printable(&other.name)),
+            None => format!("create it with `symbolon group add {group}`"),
+        };
+        eprintln!("symbolon: warning: group {group} does not exist; {remedy}");
+    }
 }
 
 /// Prints a warning for each name that is in conflict, with the command that releases it.

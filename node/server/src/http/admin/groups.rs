@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use axum::extract::State;
+use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use serde_json::{Map, Value, json};
 use symbolon_api::groups::{GroupResponse, RoleGroupNames};
-use symbolon_core::admin::{DeleteGroup, EditGroup, Editable, SetRoleGroups};
+use symbolon_core::admin::{AddGroup, DeleteGroup, EditGroup, Editable, SetRoleGroups};
 use symbolon_core::state::{Client, Group, Member as _, Namespace, Profile, View};
 
 use super::conditional::tagged;
@@ -119,6 +120,7 @@ async fn edit(
     admin: Admin,
     Named(name): Named,
     Params(wait): Params<Wait>,
+    headers: HeaderMap,
     Json(mut fields): Json<Map<String, Value>>,
 ) -> Result<Response, ApiError> {
     let name = group_key(&app, &name);
@@ -131,7 +133,10 @@ async fn edit(
     }
     READ_ONLY.take(&mut fields, Some(&current))?;
     let question = EditGroup { name: name.clone(), fields: fields.into() };
-    let (group, receipt) = change(&app, admin, question, &wait).await?;
+    let (group, receipt) = match headers.contains_key(header::IF_NONE_MATCH) {
+        true => change(&app, admin, AddGroup(question), &wait).await?,
+        false => change(&app, admin, question, &wait).await?,
+    };
     Ok(with_receipt(render(&app.handle.view(), &name, &group), &receipt))
 }
 

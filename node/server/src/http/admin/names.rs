@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use serde_json::json;
 use symbolon_api::names::{NameConflict, NewName};
+use symbolon_api::readiness::Condition;
 use symbolon_core::admin::{RenameGroup, RenameUser};
 use symbolon_core::state::{Namespace, View};
 
@@ -84,4 +85,16 @@ pub(super) fn conflicts(view: &View) -> Vec<NameConflict> {
         name: name.to_owned(),
     };
     view.name_conflicts().take(MAX_CONFLICTS).map(describe).collect()
+}
+
+/// Warnings about groups whose names differ only in case.
+pub(super) fn warnings(view: &View) -> Vec<Condition> {
+    let describe = |groups: String| Condition {
+        name: "similar_groups".into(),
+        detail: format!(
+            "the names of the groups {groups} differ only in case or spacing: if they are meant to be one group, \
+             use one spelling everywhere and delete the others"
+        ),
+    };
+    view.similar_groups().take(MAX_CONFLICTS).map(|keys| describe(keys.join(", "))).collect()
 }

@@ -131,8 +131,13 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
         now,
         issuer,
         nodes,
-        warnings: [crate::settings::cluster_warnings(&view), ops::conflicts::warnings(&view), role_warnings(&view)]
-            .concat(),
+        warnings: [
+            crate::settings::cluster_warnings(&view),
+            ops::conflicts::warnings(&view),
+            role_warnings(&view),
+            super::names::warnings(&view),
+        ]
+        .concat(),
         name_conflicts: super::names::conflicts(&view),
     })
     .into_response()

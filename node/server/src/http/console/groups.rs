@@ -6,7 +6,7 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
-use symbolon_core::admin::{EditGroup, Editable};
+use symbolon_core::admin::{AddGroup, EditGroup, Editable};
 use symbolon_core::ask::Refusal;
 use symbolon_core::state::{Group, View};
 
@@ -88,7 +88,7 @@ async fn save_new(console: &Console, edit: Arc<Edit>) -> Response {
     let is_there = edit.view.get::<Group>(name).is_some();
     let made = match is_there {
         true => Err(Refusal::Exists { what: "group", name: name.to_owned() }.into()),
-        false => console.save(&edit, EditGroup { name: name.to_owned(), fields }).await,
+        false => console.save(&edit, AddGroup(EditGroup { name: name.to_owned(), fields })).await,
     };
     match made {
         Ok((_, receipt)) => console.done(&format!("/ui/groups/{}", url_safe(name)), "saved", &receipt),

@@ -51,7 +51,7 @@ impl From<Refusal> for ApiError {
         let message = refusal.to_string();
         match refusal {
             Refusal::NotFound { .. } => ApiError::new(404, "not_found", message),
-            Refusal::Exists { .. } => ApiError::new(409, "exists", message),
+            Refusal::Exists { .. } | Refusal::Collision(_) => ApiError::new(409, "exists", message),
             Refusal::Protected { .. } => ApiError::new(409, "protected", message),
             Refusal::Forbidden(_) => ApiError::new(403, "insufficient_permission", message),
             Refusal::Denied(UserDenial::Role | UserDenial::RoleWithheld) => {

@@ -263,7 +263,7 @@ fn page<'a>(
 
 async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let mut form = read::form(request.into_body()).await?;
-    let edits_groups = Shown::of(&form)?.is_some_and(|shown| normalize(&mut form, &shown, &console.view()));
+    let edits_groups = Shown::of(&form)?.is_some_and(|shown| normalize(&mut form, &shown, &console.view(), &id));
     // An edit of the groups must not enable an app that has been disabled since the page was loaded.
     let snapshot =
         |view: &View| Some(AccessSummary::of(view, &id).snapshot().confirming(edits_groups.then_some("who")));
@@ -272,10 +272,14 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
 }
 
 /// Rewrites the form in the terms of [`AccessSummary::snapshot`]. Returns whether the user edited the groups.
-fn normalize(form: &mut FormFields, shown: &Shown, view: &View) -> bool {
+fn normalize(form: &mut FormFields, shown: &Shown, view: &View, id: &str) -> bool {
     let who = chosen(form, shown.had("who", &["groups"]));
     let typed = names(form.get("groups").filter(|_| who == "groups").unwrap_or_default());
-    let keys: Vec<String> = typed.into_iter().map(|group| view.group_key(group).to_owned()).collect();
+    // A stored name may be waiting for a group with exactly that spelling.
+    let stored = AccessSummary::of(view, id).unknown;
+    let key =
+        |group| if stored.iter().any(|name| name == group) { view.group_key(group) } else { view.meant_group(group) };
+    let keys: Vec<String> = typed.into_iter().map(key).map(str::to_owned).collect();
     form.set("who", [who]);
     form.set("groups", [keys.join("\n")]);
     who == "groups" && !shown.had("groups", &keys)

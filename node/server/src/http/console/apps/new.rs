@@ -241,7 +241,7 @@ async fn by_recipe(
     let chosen = with_existing_groups(console, recipe, chosen)?;
     let title = form.get("name").unwrap_or(&recipe.title);
     let id = if title == recipe.title { name.to_owned() } else { slug(title) };
-    let typed = default_rule(console, recipe, &id, &chosen).into_iter().chain(rule(form)).collect();
+    let typed = default_rule(console, recipe, &id, &chosen).into_iter().chain(rule(console, form)).collect();
     let wanted = WantedApp { recipe, name: name.to_owned(), id, title, addresses, chosen, typed };
     let mut values = common_values(&console.app, &wanted.addresses);
     values.extend(wanted.chosen.clone());
@@ -274,7 +274,8 @@ fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) 
             *group = view.meant_group(group).to_owned();
         }
         if view.get::<Group>(group).is_none() {
-            let claimed = view.claim_name(Namespace::Groups, group, Claimant::Administrator);
+            let by = if role.fixed { Claimant::Automation } else { Claimant::Administrator };
+            let claimed = view.claim_name(Namespace::Groups, group, by);
             claimed.map_err(|fault| Problems::one("", Refusal::from(fault)))?;
         }
     }
@@ -283,8 +284,9 @@ fn with_existing_groups(console: &Console, recipe: &Recipe, mut chosen: Values) 
 
 /// Who may use the app, as fields of its profile. Without a group the field is omitted, so that a rule that a deleted app of this id left
 /// stays in force.
-pub(super) fn rule(form: &FormFields) -> Map<String, Value> {
-    let groups = names(form.get("for").unwrap_or_default());
+pub(super) fn rule(console: &Console, form: &FormFields) -> Map<String, Value> {
+    let (view, typed) = (console.view(), names(form.get("for").unwrap_or_default()));
+    let groups = Vec::from_iter(typed.into_iter().map(|group| view.meant_group(group)));
     Map::from_iter((!groups.is_empty()).then(|| ("for".to_owned(), json!(groups))))
 }
 
@@ -305,7 +307,9 @@ pub(super) async fn make_groups(
     let mut last = None;
     for group in names(form.get("for").unwrap_or_default()) {
         let view = console.view();
-        if view.get::<Group>(view.meant_group(group)).is_none() {
+        // The app is already registered, so an ambiguous name stays undefined, which its access page shows.
+        let claimed = view.claim_name(Namespace::Groups, group, Claimant::Administrator);
+        if claimed.is_ok() {
             last = make_group(console, group, json!({}), wait).await?.or(last);
         }
     }
@@ -353,7 +357,7 @@ async fn of_kind(console: &Console, form: &FormFields) -> Result<Response, Probl
         AppKind::Device => drop(profile.insert("grant_types".into(), json!([super::DEVICE_CODE, "refresh_token"]))),
         AppKind::Web | AppKind::Public | AppKind::Protocol(_) => {}
     }
-    profile.extend(rule(form));
+    profile.extend(rule(console, form));
     let (id, wait) = (slug(name), Wait::chosen(form.get("wait")));
     let mut values = common_values(&console.app, &[]);
     with_defaults(&mut profile, &values);
@@ -375,8 +379,9 @@ pub(super) fn connected(
 ) -> Response {
     let view = console.view();
     let Some(client) = view.get::<Client>(id) else { return super::settings::none(console) };
-    let has_inherited_rule =
-        rule(form).is_empty() && !view.app_rules(id).is_empty() && !AccessSummary::of(&view, id).is_recipe_default();
+    let has_inherited_rule = rule(console, form).is_empty()
+        && !view.app_rules(id).is_empty()
+        && !AccessSummary::of(&view, id).is_recipe_default();
     let shown =
         SettingsSource { id, client, values, occasion: Occasion::Connected, notes: Vec::new(), has_inherited_rule };
     show(console, &view, shown, &saved(&view, receipt))

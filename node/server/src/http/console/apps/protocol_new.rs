@@ -162,7 +162,7 @@ async fn add(
     if choice.protocol == AppProtocol::ForwardAuth && !typed.contains_key("origins") {
         return Err(Problems::one("origins", console.app.text.new_app.needed().plain()));
     }
-    let profile = profile(choice, (&id, title), typed.into_iter().chain(rule(form)).collect());
+    let profile = profile(choice, (&id, title), typed.into_iter().chain(rule(console, form)).collect());
     let profile = profile.map_err(|message| fields.problems(&message))?;
     must_be_free(console, std::slice::from_ref(&id))?;
     let wait = Wait::chosen(form.get("wait"));
