@@ -9,5 +9,6 @@ mod report;
 pub use self::candidate::{Candidate, Mode};
 pub use self::connector::NetworkConnector;
 pub use self::live::LiveSettings;
+pub use self::report::SUSPENDED_WARNING;
 pub(crate) use self::report::cluster_warnings;
 pub use crate::config::fields::{Field, Upload, fields};

@@ -113,6 +113,10 @@ fn policy_warning(
     Some(Condition { name: name.to_owned(), detail })
 }
 
+/// The warning by which the CLI recognizes a suspended provider, also on older nodes.
+pub const SUSPENDED_WARNING: &str =
+    "this provider is disabled, because concurrent changes have no allowed group in common: set allowed_groups again";
+
 fn section_warnings(view: &View, name: &SectionName) -> Vec<Condition> {
     let mut warnings = Vec::new();
     let mut warn = |name: &str, detail: String| warnings.push(Condition { name: name.to_owned(), detail });
@@ -127,9 +131,7 @@ fn section_warnings(view: &View, name: &SectionName) -> Vec<Condition> {
     }
     let Some(stored) = view.section(name) else { return warnings };
     if stored.is_suspended {
-        let detail = "this provider is disabled, because concurrent changes have no allowed group in common: set \
-                      allowed_groups again";
-        warn("settings_conflict", detail.to_owned());
+        warn("settings_conflict", SUSPENDED_WARNING.to_owned());
     } else if stored.is_contested {
         let detail = "this section was changed concurrently, and the latest change applies with the stricter \
                       permissions: review and save it";

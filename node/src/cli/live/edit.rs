@@ -12,6 +12,46 @@ use crate::cli::Failure;
 const MAX_ATTEMPTS: usize = 64;
 const IF_MISSING: (&str, &str) = ("if-none-match", "*");
 
+/// The list of this object that allows more when it is empty, and the effect.
+fn open_if_empty(stored: &Value) -> Option<(&'static str, &'static str)> {
+    if stored["section"].is_string() {
+        Some(("allowed_groups", "everyone with an account at this provider can sign in"))
+    } else if stored["mcp_resource"].is_string() {
+        Some(("scope", "registered apps can use all of their scopes at this MCP server"))
+    } else if stored["client_id"].is_string() {
+        Some(("audience", "the app's tokens are valid at every API that accepts the default audience"))
+    } else {
+        None
+    }
+}
+
+/// Follows the attempts of one change, so that it lifts a restriction only if its first attempt would have.
+#[derive(Default)]
+struct EmptiedList {
+    at_first: Option<bool>,
+}
+
+impl EmptiedList {
+    /// Returns the warning for a change that empties a list of [`open_if_empty`].
+    fn check(&mut self, stored: &Value, body: &Value) -> Result<Option<String>, Failure> {
+        let Some((field, effect)) = open_if_empty(stored) else {
+            return Ok(None);
+        };
+        let is_empty = |object: &Value| {
+            let list = &object.get("values").unwrap_or(object)[field];
+            list.as_array().map(Vec::is_empty).or(list.as_str().map(str::is_empty))
+        };
+        let empties = is_empty(stored) == Some(false) && is_empty(body) == Some(true);
+        if !*self.at_first.get_or_insert(empties) && empties {
+            return Err(Failure::Failed(format!(
+                "nothing was saved: together with a concurrent change, this would empty {field}, so that {effect}. \
+                 Review the list, or clear it with `{field}=`"
+            )));
+        }
+        Ok(empties.then(|| format!("{field} is now empty, so {effect}; to restrict this, set {field}=…")))
+    }
+}
+
 /// Whether the body of a change depends on the stored object.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reads {
@@ -33,6 +73,7 @@ pub(super) async fn update(
         return made(node, (method, path), Some(&derive(&Value::Null).await?), wait).await;
     }
     let target = format!("{path}{}", wait.query()?);
+    let mut emptied = EmptiedList::default();
     for _ in 0..MAX_ATTEMPTS {
         let mut current = node.answer(("GET", path), None).await?;
         let etag = current.etag.take();
@@ -40,9 +81,15 @@ pub(super) async fn update(
             404 if reads == Reads::Optional => (Value::Null, Some(IF_MISSING)),
             _ => (node.reply(("GET", path), current)?.json, etag.as_deref().map(|etag| ("if-match", etag))),
         };
-        let answer = node.answer_if(condition, (method, &target), Some(&derive(&stored).await?)).await?;
+        let body = derive(&stored).await?;
+        let warning = emptied.check(&stored, &body)?;
+        let answer = node.answer_if(condition, (method, &target), Some(&body)).await?;
         if answer.status != 412 {
-            return applied(node.reply((method, &target), answer)?, wait);
+            let reply = node.reply((method, &target), answer)?;
+            if let Some(warning) = warning {
+                eprintln!("symbolon: warning: {warning}");
+            }
+            return applied(reply, wait);
         }
     }
     Err(Failure::Failed("nothing was saved, because other requests keep changing the object: try again".into()))
@@ -75,4 +122,21 @@ pub(super) async fn add(
     };
     let applied = update(node, ("PUT", path), Reads::Optional, wait, derive).await?;
     applied.report(node, &format!("added {what}"), UNCHANGED).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::EmptiedList;
+
+    #[test]
+    fn emptying_allowed_groups_warns_at_first_and_fails_after_a_concurrent_removal() {
+        let [both, one, none] = [&["x", "y"][..], &["x"], &[]]
+            .map(|list| json!({ "section": "upstream.a", "values": { "allowed_groups": list } }));
+        let mut raced = EmptiedList::default();
+        assert!(matches!(EmptiedList::default().check(&one, &none), Ok(Some(_))));
+        assert!(matches!(raced.check(&both, &one), Ok(None)));
+        assert!(raced.check(&one, &none).is_err());
+    }
 }

@@ -107,7 +107,10 @@ impl SettingsCommand {
                     ));
                 }
                 let mut inputs = BTreeMap::new();
-                let values = |stored: &Value| changes.values(&section, stored, &mut inputs);
+                let values = |stored: &Value| {
+                    changes.check_not_suspended(stored)?;
+                    changes.values(&section, &stored["values"], &mut inputs)
+                };
                 save(node, &section, changes.reads(), values, &options).await?;
                 output::next_steps(node, &section, changes.preset()?).await
             }
@@ -158,8 +161,7 @@ async fn save(
     options: &SaveArgs,
 ) -> Result<(), Failure> {
     let same_users = options.same_users;
-    let derive =
-        async |stored: &Value| values(&stored["values"]).map(|values| json!(SettingsBody { values, same_users }));
+    let derive = async |stored: &Value| values(stored).map(|values| json!(SettingsBody { values, same_users }));
     let applied = edit::update(node, ("PATCH", &path_of(section)), reads, &options.wait, derive).await;
     let reply = applied.map_err(with_flag_name)?.report(node, &format!("saved {section}"), UNCHANGED).await?;
     output::warn(&reply.decode()?);

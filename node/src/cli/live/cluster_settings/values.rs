@@ -65,6 +65,20 @@ impl Changes {
         if self.arguments.iter().any(edits_list) { Reads::Optional } else { Reads::Nothing }
     }
 
+    /// Refuses to derive `allowed_groups` from a suspended provider's list, which has groups that were removed.
+    pub(super) fn check_not_suspended(&self, section: &Value) -> Result<(), Failure> {
+        let arguments = self.arguments.iter().filter_map(|typed| Argument::parse(0, typed).ok());
+        let operators = Vec::from_iter(arguments.filter(|it| it.key == "allowed_groups").map(|it| it.operator));
+        let is_suspended =
+            section["warnings"].as_array().into_iter().flatten().any(|it| it == settings::SUSPENDED_WARNING);
+        if is_suspended && !operators.is_empty() && !operators.contains(&"=") {
+            let problem =
+                "conflicting changes have suspended this provider: set the whole list with allowed_groups=…";
+            return Err(Failure::Failed(problem.into()));
+        }
+        Ok(())
+    }
+
     /// The values to send to the node. Arguments take precedence over the preset. `inputs` caches files and secrets,
     /// so that a retry does not prompt again.
     pub(super) fn values(&self, section: &str, stored: &Value, inputs: &mut Values) -> Result<Values, Failure> {
