@@ -221,3 +221,60 @@ fn parallel_list_commands_all_apply() {
         assert_eq!(stored.pointer(pointer).and_then(Value::as_array).map(Vec::len), Some(left), "{stored}");
     }
 }
+
+#[tokio::test]
+async fn additional_client_keeps_its_stricter_rule() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    let argo = [("recipe", "argo-cd"), ("name", "Argo CD"), ("address", "https://argo.example")];
+    alice.post("/ui/apps/new", &argo).await.expect(200);
+    for own in [json!([]), json!(["a"])] {
+        patch(&world, "clients/argo-cd-cli", json!({ "for": own, "second_factor": "required" })).await;
+        for form in [("who", "all"), ("groups", "a\nb")] {
+            alice.post("/ui/apps/argo-cd/access", &[form]).await.expect(303);
+            let cli = get(&world, "clients/argo-cd-cli").await.json();
+            assert_eq!((&cli["for"], &cli["second_factor"]), (&own, &json!("required")));
+        }
+    }
+    for (choice, groups) in [("nobody", json!([])), ("former", json!(["a"]))] {
+        alice.post("/ui/apps/argo-cd/use", &[("for", choice)]).await.expect(303);
+        assert_eq!(get(&world, "clients/argo-cd-cli").await.json()["for"], groups);
+    }
+}
+
+#[tokio::test]
+async fn stale_page_does_not_lift_a_newer_restriction() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    let access = "/ui/apps/wiki/access";
+    for (before, page, action, field, status, after) in [
+        (json!([]), "/ui/apps/wiki", "/ui/apps/wiki/use", ("for", "all"), 409, json!(["a"])),
+        (json!(["a", "b"]), access, access, ("who", "all"), 409, json!(["a"])),
+        (Value::Null, access, access, ("groups", "b"), 409, json!(["a"])),
+        (json!(["a", "b"]), access, access, ("who", "nobody"), 303, json!([])),
+    ] {
+        patch(&world, WIKI, json!({ "for": before })).await;
+        let basis = shown(&alice.get(page).await, action);
+        patch(&world, WIKI, json!({ "for": ["a"] })).await;
+        alice.post(action, &[(SHOWN, &basis), field]).await.expect(status);
+        assert_eq!(get(&world, WIKI).await.json()["for"], after);
+    }
+}
+
+#[tokio::test]
+async fn stale_page_does_not_apply_to_a_recreated_user() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    let create =
+        async || world.json("POST", "/api/admin/users", Some(json!({ "username": "ida" }))).await.expect(201);
+    create().await;
+    for (page, status) in [("edit", 303), ("claims", 303), ("link", 200), ("administrator", 303)] {
+        let path = format!("/ui/people/ida/{page}");
+        let basis = open(&mut alice, &path).await;
+        world.json("DELETE", "/api/admin/users/ida", None).await;
+        create().await;
+        let form = |basis| [(SHOWN, basis), ("name", "Ida"), ("claim", "team"), ("value", "red")];
+        let renewed = shown(&alice.post(&path, &form(basis.as_str())).await.expect(409), &path);
+        alice.post(&path, &form(renewed.as_str())).await.expect(status);
+    }
+}

@@ -11,7 +11,7 @@ use crate::state::{Client, Group, Kind, Permission, SectionName, View, WriteKind
 pub enum Editable {
     /// An app, with its access rule.
     App(String),
-    /// A user's profile, name, status and memberships.
+    /// A user's profile, name, status and memberships, and whether their credentials are exposed.
     User(String),
     /// A group, without its members.
     Group(String),
@@ -42,7 +42,9 @@ impl Editable {
             }
             Editable::User(name) => {
                 let (user, groups) = (state.user(name)?, Vec::from_iter(state.groups_of(name)));
-                json!([user.sub.to_string(), state.user_name(name), user.profile, user.is_disabled, groups])
+                // A promotion accepts exposed credentials, so it depends on them.
+                let exposed = state.exposure(name).filter(|it| it.has_credential()).map(|it| it.accepted);
+                json!([user.sub.to_string(), state.user_name(name), user.profile, user.is_disabled, groups, exposed])
             }
             Editable::Group(name) => json!([state.get::<Group>(name)?, state.group_name(name)]),
             Editable::Section(name) => match state.section(name) {

@@ -193,7 +193,8 @@ impl SigningKeyRow {
 }
 
 fn snapshot(view: &View, scope: &str) -> Snapshot {
-    Snapshot::about(scope).text("description", view.get::<Scope>(scope).map_or("", |known| &known.description))
+    let stored = view.get::<Scope>(scope);
+    Snapshot::default().about(scope, stored.is_some()).text("description", stored.map_or("", |it| &it.description))
 }
 
 /// Creates a scope, or edits an existing one.

@@ -14,6 +14,7 @@ use super::frame::{Frame, Here};
 use super::question::QuestionPage;
 use crate::http::admin::token_creation;
 use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::Basis;
 use crate::http::login::people::{again, render, stop};
 use crate::http::middleware::read::{self, Named, Wait};
 use crate::i18n::{Texts, Words};
@@ -198,6 +199,7 @@ fn find(console: &Console, id: &str) -> Result<ApiToken, Response> {
 fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<QuestionPage<'a>, Response> {
     let (token, text, site) = (find(console, id)?, &console.app.text.api_tokens, console.app.site());
     Ok(QuestionPage {
+        basis: Basis::default(),
         frame: console.frame(Here::Settings, ""),
         headline: text.revoke_question(&token.name),
         points: vec![text.revoke_lead()],

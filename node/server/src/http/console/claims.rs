@@ -15,6 +15,8 @@ pub(super) struct ClaimList {
     pub(super) lines: Vec<ClaimRow>,
     /// The fields for a new claim. They keep refused input that belongs to no existing row.
     pub(super) new: ClaimRow,
+    /// Identifies the user or group.
+    owner: Snapshot,
 }
 
 /// A claim as apps receive it.
@@ -30,22 +32,23 @@ pub(super) struct ClaimRow {
 }
 
 impl ClaimList {
-    pub(super) fn of<'a>(all: impl Iterator<Item = OwnClaims<'a>>) -> ClaimList {
+    pub(super) fn of<'a>(owner: &Snapshot, all: impl Iterator<Item = OwnClaims<'a>>) -> ClaimList {
         let lines = all.flat_map(|own| {
             own.values.keys().map(move |name| {
                 let value = claim::typed(&own.told(name).unwrap_or_default());
-                let (basis, group) = (snapshot(name, &value).basis(), own.group.map(str::to_owned));
+                let (basis, group) = (snapshot(owner, name, Some(&value)).basis(), own.group.map(str::to_owned));
                 ClaimRow { name: name.clone(), value, group, problem: String::new(), basis }
             })
         });
-        ClaimList { lines: lines.collect(), new: ClaimRow::default() }
+        let new = ClaimRow { basis: snapshot(owner, "", None).basis(), ..ClaimRow::default() };
+        ClaimList { lines: lines.collect(), new, owner: owner.clone() }
     }
 
     /// The stored value of the claim that this form changes.
     pub(super) fn snapshot(&self, form: &FormFields) -> Snapshot {
         let (name, _) = typed(form);
         let own = self.lines.iter().find(|line| line.name == name && line.group.is_none());
-        snapshot(name, own.map_or("", |line| &line.value))
+        snapshot(&self.owner, name, own.map(|line| line.value.as_str()))
     }
 
     /// The list after a refused change: the input is kept, with the error beside it.
@@ -66,8 +69,8 @@ impl ClaimList {
     }
 }
 
-fn snapshot(name: &str, value: &str) -> Snapshot {
-    Snapshot::about(name).text("value", value)
+fn snapshot(owner: &Snapshot, name: &str, value: Option<&str>) -> Snapshot {
+    owner.clone().about(name, value.is_some()).text("value", value.unwrap_or_default())
 }
 
 fn typed(form: &FormFields) -> (&str, &str) {

@@ -127,11 +127,10 @@ fn snapshot(group: &Group) -> Snapshot {
 }
 
 fn claims_of(group: &Group) -> ClaimList {
-    ClaimList::of(group.claims.iter().map(|values| OwnClaims {
-        group: None,
-        values,
-        types: group.claim_types.as_ref(),
-    }))
+    ClaimList::of(
+        &Snapshot::default(),
+        group.claims.iter().map(|values| OwnClaims { group: None, values, types: group.claim_types.as_ref() }),
+    )
 }
 
 async fn describe(console: Console, Named(name): Named, request: Request) -> Result<Response, ApiError> {
@@ -202,7 +201,7 @@ async fn change_people(console: Console, Named(name): Named, request: Request) -
         console.must_be_fresh_to_add_to(&name)?;
     }
     let question = SetMembership { user, group: name.clone(), belongs };
-    match console.change(question, &Wait::default()).await {
+    match console.set_membership(&view, question).await {
         Ok(((), receipt)) => Ok(console.done(&page_of_group(&name), "saved", &receipt)),
         Err(error) => {
             let view = console.view();
@@ -217,6 +216,7 @@ fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<Que
     let (text, site) = (&console.app.text.group, console.app.site());
     let base = site.at(&page_of_group(name));
     Ok(QuestionPage {
+        basis: Basis::default(),
         frame: console.frame(Here::Groups, ""),
         headline: text.delete(console.view().group_name(name)),
         points: vec![text.delete_lead(), text.delete_people()],

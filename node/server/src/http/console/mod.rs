@@ -37,7 +37,7 @@ use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::response::{IntoResponse, Response};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
-use symbolon_core::admin::{EndAppAccess, Principal};
+use symbolon_core::admin::{Editable, EndAppAccess, Precondition, Principal, SetMembership};
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal};
 use symbolon_core::login::Session;
 use symbolon_core::oauth::TakeBack;
@@ -222,9 +222,34 @@ impl Console {
         Q: Question<Answer = Result<T, Refusal>>,
         T: Send + 'static,
     {
-        let (admin, wait) = (Admin::of(&self.session), Wait::chosen(edit.form.get("wait")).or_a_moment());
+        self.save_with(edit, Admin::of(&self.session), question, &Wait::chosen(edit.form.get("wait"))).await
+    }
+
+    /// Like [`Console::save`], with the preconditions of `admin` and another wait.
+    async fn save_with<Q, T>(
+        &self,
+        edit: &Edit,
+        admin: Admin,
+        question: Q,
+        wait: &Wait,
+    ) -> Result<(T, Receipt), super::ApiError>
+    where
+        Q: Question<Answer = Result<T, Refusal>>,
+        T: Send + 'static,
+    {
+        let wait = wait.or_a_moment();
         let change = |precondition| admin::change(&self.app, admin.provided(precondition), question, &wait);
         edit.commit(change).await.map_err(|error| self.translated(error))
+    }
+
+    /// Changes a membership that needs no confirmation in `view`. A role is granted only if that is still true.
+    async fn set_membership(&self, view: &View, change: SetMembership) -> Result<((), Receipt), super::ApiError> {
+        let mut admin = Admin::of(&self.session);
+        if change.belongs && view.confers_role(&change.group) {
+            admin = admin.provided(Precondition::unchanged(Editable::User(change.user.clone()), view));
+        }
+        let changed = admin::change(&self.app, admin, change, &Wait::default().or_a_moment()).await;
+        changed.map_err(|error| self.translated(error))
     }
 
     fn translated(&self, mut error: super::ApiError) -> super::ApiError {

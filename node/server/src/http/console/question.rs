@@ -3,6 +3,7 @@
 use askama::Template;
 
 use super::frame::Frame;
+use crate::http::edit_form::Basis;
 use crate::i18n::Words;
 
 #[derive(Template)]
@@ -21,4 +22,5 @@ pub(super) struct QuestionPage<'a> {
     /// The URL to return to on cancel.
     pub(super) back: String,
     pub(super) problem: String,
+    pub(super) basis: Basis,
 }

@@ -48,7 +48,11 @@ fn home(namespace: Namespace, key: &str) -> String {
 }
 
 fn snapshot(view: &View, namespace: Namespace, key: &str) -> Snapshot {
-    Snapshot::default().text("name", view.current_name(namespace, key))
+    let owner = match namespace {
+        Namespace::Users => Snapshot::of_user(view, key),
+        Namespace::Groups => Snapshot::default(),
+    };
+    owner.text("name", view.current_name(namespace, key))
 }
 
 fn page<'a>(console: &Console, namespace: Namespace, key: &'a str) -> Result<RenamePage<'a>, Response> {

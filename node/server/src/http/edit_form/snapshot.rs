@@ -5,6 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use symbolon_core::mutants::{self, Mutant};
+use symbolon_core::state::{Client, View};
 
 use super::Basis;
 use crate::http::ApiError;
@@ -18,6 +19,8 @@ pub(in crate::http) const EMPTY_LIST: &str = "[]";
 /// The value of a checkbox that is checked because of the stored value, and not by the user.
 pub(in crate::http) const PREFILLED: &str = "prefilled";
 const DIGEST_BYTES: usize = 12;
+const OUTDATED: &str =
+    "the object was deleted, replaced or changed after this page was loaded: check it before you continue";
 
 /// How a field is submitted and merged.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,14 +37,18 @@ pub(in crate::http) enum FieldKind {
 }
 
 /// The stored values of a form's fields. It must not contain secrets.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::http) struct Snapshot {
     subject: String,
+    is_missing: bool,
+    assumptions: Vec<Value>,
+    filters: Vec<&'static str>,
     fields: Vec<Field>,
     confirmed: Vec<&'static str>,
     omitted: Vec<&'static str>,
 }
 
+#[derive(Clone)]
 struct Field {
     name: &'static str,
     kind: FieldKind,
@@ -122,9 +129,31 @@ impl Field {
 }
 
 impl Snapshot {
-    /// For a form in which the user can name another object than the one shown. All fields then count as edited.
-    pub(in crate::http) fn about(subject: &str) -> Snapshot {
-        Snapshot { subject: subject.to_owned(), ..Snapshot::default() }
+    /// For a form in which the user names the object, which may be new or another than the one shown.
+    pub(in crate::http) fn about(self, subject: &str, exists: bool) -> Snapshot {
+        Snapshot { subject: subject.to_owned(), is_missing: !exists, ..self }
+    }
+
+    /// Adds a fact on which the user's decision rests. If it changes, the whole form is in conflict.
+    pub(in crate::http) fn assuming(mut self, name: &str, fact: impl serde::Serialize) -> Snapshot {
+        self.assumptions.push(json!({ name: fact }));
+        self
+    }
+
+    /// For a form that must not apply to a later user with the same name.
+    pub(in crate::http) fn of_user(view: &View, name: &str) -> Snapshot {
+        Snapshot::default().assuming("user", view.user(name).map(|user| user.sub.to_string()))
+    }
+
+    /// For a form that must not apply to a later app with the same ID.
+    pub(in crate::http) fn of_app(client: &Client) -> Snapshot {
+        Snapshot::default().assuming("app", (client.created.0, client.creation))
+    }
+
+    /// Names lists that allow everything while they are blank. An edit from or to that state cannot be merged.
+    pub(in crate::http) fn filtering(mut self, names: impl IntoIterator<Item = &'static str>) -> Snapshot {
+        self.filters.extend(names);
+        self
     }
 
     pub(in crate::http) fn field(mut self, name: &'static str, kind: FieldKind, value: &str) -> Snapshot {
@@ -153,7 +182,8 @@ impl Snapshot {
     }
 
     pub(in crate::http) fn basis(&self) -> Basis {
-        let mut bytes = digest(&json!(self.subject));
+        let mut bytes = digest(&json!((!self.is_missing).then_some(&self.subject)));
+        bytes.extend(self.assumptions.iter().flat_map(digest));
         for Field { name, kind, value } in &self.fields {
             let items = kind.items(if self.omitted.contains(name) { "" } else { value });
             bytes.extend(digest(&json!([name, items])));
@@ -171,8 +201,18 @@ impl Snapshot {
     /// Brings the changes since the page was loaded into the form. A field in conflict keeps the user's input.
     pub(in crate::http) fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<Basis, ApiError> {
         let mut basis = self.basis();
-        let shown = Shown::of(form)?.filter(|shown| shown.position(&json!(self.subject)).is_some());
-        let Some(shown) = shown else { return Ok(basis) };
+        let Some(mut shown) = Shown::of(form)? else { return Ok(basis) };
+        let was_shown = shown.position(&json!(self.subject)).is_some();
+        if was_shown && self.is_missing || self.assumptions.iter().any(|fact| shown.position(fact).is_none()) {
+            basis.conflicts.push(text.say(OUTDATED).into_owned());
+        }
+        if self.is_missing {
+            return Ok(basis);
+        }
+        if !was_shown {
+            // The user has seen none of this object's values.
+            shown.0.clear();
+        }
         for field in &self.fields {
             let (typed, stored) = (typed(field, form), field.kind.items(&field.value));
             let is_confirmed = self.confirmed.contains(&field.name);
@@ -182,7 +222,9 @@ impl Snapshot {
             if shown.had(field.name, &typed) && !is_confirmed {
                 field.write(form, &stored);
             } else if typed != stored && !shown.had(field.name, &stored) {
-                match field.merge(&shown, &typed, &stored).filter(|_| !is_confirmed) {
+                let toggles_filter =
+                    self.filters.contains(&field.name) && (typed.is_empty() || shown.had(field.name, &[""; 0]));
+                match field.merge(&shown, &typed, &stored).filter(|_| !is_confirmed && !toggles_filter) {
                     Some(merged) => field.write(form, &merged),
                     None => basis.conflicts.push(text.save_bar.conflict(field.name, stored.join(", ")).plain()),
                 }

@@ -7,7 +7,7 @@ use askama::Template;
 use axum::extract::{RawQuery, Request};
 use axum::response::Response;
 use serde_json::{Value, json};
-use symbolon_core::admin::{EditClient, Editable, SetDenial};
+use symbolon_core::admin::{EditClient, Editable, Precondition, SetDenial};
 use symbolon_core::ask::{Actor, Receipt};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::{Client, DenialReason, Group, View};
@@ -20,7 +20,7 @@ use super::settings::none;
 use super::start::segment;
 use super::{Console, Frame, Here};
 use crate::http::ApiError;
-use crate::http::admin::rule_of;
+use crate::http::admin::{Admin, rule_of};
 use crate::http::console::line::url_safe;
 use crate::http::console::parameter;
 use crate::http::console::people::{UserMatch, meant};
@@ -140,8 +140,8 @@ impl AccessSummary {
     }
 
     /// Groups have their original names here, so that a rename is not mistaken for an edit.
-    fn snapshot(&self) -> Snapshot {
-        let audience = Snapshot::default().text("who", self.who).field("groups", FieldKind::Lines, &self.groups);
+    fn snapshot(&self, client: &Client) -> Snapshot {
+        let audience = Snapshot::of_app(client).text("who", self.who).field("groups", FieldKind::Lines, &self.groups);
         audience.checkbox("second_factor", self.needs_second_factor)
     }
 
@@ -251,7 +251,7 @@ fn page<'a>(
         segment,
         name: &client.name,
         said: AccessSummary::of(view, id),
-        basis: AccessSummary::of(view, id).snapshot().basis(),
+        basis: AccessSummary::of(view, id).snapshot(client).basis(),
         reader: view.may_use(&console.session.user, id),
         closed_roles: closed_roles(view, id, client),
         offered: view.all::<Group>("").take(OFFERED).map(|(name, _)| view.group_name(name)).collect(),
@@ -265,8 +265,10 @@ async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Re
     let mut form = read::form(request.into_body()).await?;
     let edits_groups = Shown::of(&form)?.is_some_and(|shown| normalize(&mut form, &shown, &console.view(), &id));
     // An edit of the groups must not enable an app that has been disabled since the page was loaded.
-    let snapshot =
-        |view: &View| Some(AccessSummary::of(view, &id).snapshot().confirming(edits_groups.then_some("who")));
+    let snapshot = |view: &View| {
+        let stored = AccessSummary::of(view, &id).snapshot(view.get(&id)?).confirming(edits_groups.then_some("who"));
+        Some(stored.filtering((form.get("who") != Some("nobody")).then_some("groups")))
+    };
     let save = |edit| save_rule(&console, &id, edit);
     Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
 }
@@ -322,11 +324,40 @@ async fn set_rule(
     (id, client): (&str, &Client),
     rule: &Value,
 ) -> Result<Receipt, ApiError> {
-    let mut last = Receipt::default();
-    for id in further(&edit.view, id, client).into_iter().chain([id.to_owned()]) {
-        (_, last) = console.save(edit, EditClient { id, profile: rule.clone() }).await?;
+    for other in further(&edit.view, id, client) {
+        let unchanged = Precondition::unchanged(Editable::App(other.clone()), &edit.view);
+        let change = EditClient { profile: additional_rule(&edit.view, id, &other, rule), id: other };
+        console.save_with(edit, Admin::of(&console.session).provided(unchanged), change, &Wait::default()).await?;
     }
-    Ok(last)
+    Ok(console.save(edit, EditClient { id: id.to_owned(), profile: rule.clone() }).await?.1)
+}
+
+/// An app's new rule, with the restrictions that only its additional client `other` has.
+fn additional_rule(view: &View, app: &str, other: &str, rule: &Value) -> Value {
+    let (main, own, mut rule) = (rule_of(view, app), rule_of(view, other), rule.clone());
+    let former = former_groups(view, other);
+    let limit = match own.groups {
+        groups if groups != main.groups => groups.map(Vec::from_iter),
+        Some(groups) if groups.is_empty() && !former.is_empty() && former != former_groups(view, app) => Some(former),
+        _ => None,
+    };
+    if let Some(mut limit) = limit {
+        if let Some(allowed) = rule["for"].as_array() {
+            limit.retain(|group| allowed.iter().filter_map(Value::as_str).any(|it| view.group_key(it) == group));
+        }
+        rule["for"] = json!(limit);
+    }
+    if own.second_factor.is_some() && main.second_factor.is_none() {
+        rule["second_factor"] = json!(own.second_factor);
+    }
+    rule
+}
+
+/// What the buttons that enable an app rely on.
+pub(super) fn use_snapshot(view: &View, id: &str, client: &Client) -> Snapshot {
+    Snapshot::of_app(client)
+        .assuming("who", AccessSummary::of(view, id).who)
+        .assuming("former", former_groups(view, id))
 }
 
 /// Leads to the app's page, which has the buttons for [`set_use`].
@@ -338,8 +369,9 @@ async fn show_app(console: Console, Named(id): Named) -> Response {
 /// kept.
 async fn set_use(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
+    let snapshot = |view: &View| Some(use_snapshot(view, &id, view.get(&id)?));
     let save = |edit| save_use(&console, &id, edit);
-    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), |_| None, save).await)
+    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
 }
 
 async fn save_use(console: &Console, id: &str, edit: Arc<Edit>) -> Response {

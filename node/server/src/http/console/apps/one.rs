@@ -66,6 +66,8 @@ struct AppPage<'a> {
     default_minutes: String,
     said: AppForm,
     basis: Basis,
+    /// The basis of the buttons that enable the app.
+    use_basis: Basis,
     /// The fields of an app that does not use OAuth 2.0 or OpenID Connect.
     protocol_form: Option<ProtocolForm>,
     /// A short description of who may use the app.
@@ -269,6 +271,7 @@ fn page<'a>(
         access: access.in_words(&console.app.text),
         scopes: scopes(view, &said),
         said,
+        use_basis: super::access::use_snapshot(view, id, client).basis(),
         basis: snapshot(console, view, client).basis(),
         protocol_form: (client.protocol() != AppProtocol::OpenId)
             .then(|| ProtocolForm::for_edit(&console.app.text, client)),
@@ -305,12 +308,12 @@ fn scopes(view: &View, said: &AppForm) -> Vec<ShownScope> {
 
 fn snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
     if client.protocol() != AppProtocol::OpenId {
-        return ProtocolForm::for_edit(&console.app.text, client).snapshot().text("name", &client.name);
+        return ProtocolForm::for_edit(&console.app.text, client).snapshot(client).text("name", &client.name);
     }
     let stored = AppForm::of(client);
     let allowed = scopes(view, &stored).into_iter().filter(|scope| scope.is_allowed).map(|scope| scope.name);
     let uris = ["redirect_uris", "post_logout_redirect_uris", "backchannel_logout_uri"];
-    Snapshot::default()
+    Snapshot::of_app(client)
         .text("name", &stored.name)
         .field("redirect_uris", FieldKind::Lines, &stored.redirect_uris)
         .field("post_logout_redirect_uris", FieldKind::Lines, &stored.post_logout_redirect_uris)
@@ -325,7 +328,7 @@ fn snapshot(console: &Console, view: &View, client: &Client) -> Snapshot {
 async fn edit(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let (mut form, file) = read::upload(request).await?;
     form.set("ttl", form.get("ttl").map(|minutes| minutes.replace(',', ".")));
-    for name in ["redirect_uris", "post_logout_redirect_uris"] {
+    for name in ["redirect_uris", "post_logout_redirect_uris", "origins"] {
         form.set(name, form.get(name).map(|uris| Vec::from_iter(uris.split_whitespace()).join("\n")));
     }
     let snapshot = |view: &View| Some(snapshot(&console, view, view.get(&id)?));

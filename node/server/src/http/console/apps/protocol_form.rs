@@ -120,8 +120,9 @@ impl ProtocolForm {
         problem.map_or(Ok(changed), Err)
     }
 
-    pub(super) fn snapshot(&self) -> Snapshot {
-        self.inputs.iter().fold(Snapshot::default(), |all, input| {
+    pub(super) fn snapshot(&self, client: &Client) -> Snapshot {
+        let app = Snapshot::of_app(client).filtering(["token_groups", "mcp_clients", "saml_attributes", "scope"]);
+        self.inputs.iter().fold(app, |all, input| {
             let kind = match input.control {
                 Control::Lines => FieldKind::Lines,
                 Control::Checkbox => FieldKind::Checkbox,

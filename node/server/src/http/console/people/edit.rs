@@ -61,9 +61,9 @@ impl PersonForm {
     }
 
     /// The snapshot of these stored values. Checking the box in `sent` verifies only the address that it shows.
-    fn snapshot(&self, sent: &FormFields) -> Snapshot {
+    fn snapshot(&self, view: &View, user: &str, sent: &FormFields) -> Snapshot {
         let verifies = sent.get("email_verified").is_some_and(|value| value != PREFILLED);
-        let texts = FIELDS.iter().fold(Snapshot::default(), |all, name| all.text(name, self.get(name)));
+        let texts = FIELDS.iter().fold(Snapshot::of_user(view, user), |all, name| all.text(name, self.get(name)));
         texts.checkbox("email_verified", self.is_confirmed).confirming(verifies.then_some("email"))
     }
 
@@ -99,7 +99,10 @@ pub(super) async fn ask(
     let person = view.user(&name).ok_or_else(|| nobody(&name))?;
     let typed = parameter(&query.unwrap_or_default(), TYPED).and_then(|form| FormFields::parse(form.as_bytes()).ok());
     let (is_unsaved, mut form, stored) = (typed.is_some(), typed.unwrap_or_default(), PersonForm::of(person.profile));
-    let basis = stored.snapshot(&form).rebase(&mut form, &console.app.text).map_err(IntoResponse::into_response)?;
+    let basis = stored
+        .snapshot(&view, &name, &form)
+        .rebase(&mut form, &console.app.text)
+        .map_err(IntoResponse::into_response)?;
     let typed = if is_unsaved { PersonForm::read(&form) } else { stored };
     Ok(render(&EditPage { is_unsaved, ..page(&console, &view, &name, typed, basis) }))
 }
@@ -123,7 +126,7 @@ pub(super) async fn save(console: Console, Named(name): Named, request: Request)
     let body = read::body(request.into_body(), MAX_BYTES).await;
     let body = body.map_err(|unread| ApiError::from(unread).into_response())?;
     let form = FormFields::parse(&body).map_err(IntoResponse::into_response)?;
-    let snapshot = |view: &View| Some(PersonForm::of(view.user(&name)?.profile).snapshot(&form));
+    let snapshot = |view: &View| Some(PersonForm::of(view.user(&name)?.profile).snapshot(view, &name, &form));
     let save = |edit| save_profile(&console, &name, &body, edit);
     Ok(edit_form::submit(&console.app, &form, Editable::User(name.clone()), snapshot, save).await)
 }

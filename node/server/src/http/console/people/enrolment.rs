@@ -1,6 +1,10 @@
 //! The confirmation before an enrolment link is created. Only administrators create these links.
 
+use std::sync::Arc;
+
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
+use symbolon_core::admin::Editable;
 
 use super::super::Console;
 use super::super::frame::Here;
@@ -8,19 +12,28 @@ use super::super::question::QuestionPage;
 use super::{below, called, link, nobody, page_of};
 use crate::http::admin::Admin;
 use crate::http::admin::enrolment::enrolment_link_for;
+use crate::http::edit_form::{self, Edit, Snapshot};
 use crate::http::login::people::{again, render};
-use crate::http::middleware::read::Named;
+use crate::http::middleware::read::{self, Named};
 
 pub(super) async fn ask(console: Console, Named(name): Named) -> Result<Response, Response> {
     Ok(render(&question(&console, &name, String::new())?))
 }
 
-pub(super) async fn make(console: Console, Named(name): Named) -> Result<Response, Response> {
-    match enrolment_link_for(&console.app, Admin::of(&console.session), &name).await {
-        Ok(made) => Ok(link::show(&console, &name, &made, None)),
-        Err(error) if error.status == 400 => {
+pub(super) async fn make(console: Console, Named(name): Named, request: Request) -> Response {
+    // The request needs no body.
+    let form = read::form(request.into_body()).await.unwrap_or_default();
+    let (object, save) = (Editable::User(name.clone()), |edit| create(&console, &name, edit));
+    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::of_user(view, &name)), save).await
+}
+
+async fn create(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+    let admin = Admin::of(&console.session);
+    match edit.commit(|unchanged| enrolment_link_for(&console.app, admin.provided(unchanged), name)).await {
+        Ok(made) => Ok(link::show(console, name, &made, None)),
+        Err(error) if error.status == 400 || error.error == "conflict" => {
             let problem = error.message.strip_prefix("link: ").unwrap_or(&error.message);
-            Ok(again(&question(&console, &name, console.app.text.say(problem).into_owned())?))
+            Ok(again(&question(console, name, console.app.text.say(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),
     }
@@ -32,6 +45,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Que
         return Err(nobody(user));
     }
     Ok(QuestionPage {
+        basis: Snapshot::of_user(&view, user).basis(),
         frame: console.frame(Here::People, ""),
         headline: text.enrolment.create_link_for(called(&view, user)),
         points: vec![text.enrolment.create_link_lead()],

@@ -24,6 +24,7 @@ use super::{FormProblem, TYPED, fresh_with, page_of};
 use crate::http::ApiError;
 use crate::http::admin::invitations::describe;
 use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::Basis;
 use crate::http::login::people::{MAX_BYTES, again, render};
 use crate::http::middleware::read::{self, FormFields, Named, Wait};
 use crate::i18n::Words;
@@ -196,6 +197,7 @@ fn question<'a>(console: &'a Console, id: &str, problem: String) -> Result<Quest
     let description = &view.get::<UserInvitation>(id).ok_or_else(unknown)?.description;
     let (frame, text) = (console.frame(Here::People, ""), &console.app.text.invitations);
     Ok(QuestionPage {
+        basis: Basis::default(),
         headline: text.revoke_title(if description.is_empty() { id } else { description }),
         points: vec![text.revoke_lead()],
         last: text.revoke_final(),

@@ -1,9 +1,13 @@
 //! Invitation and reset links: the confirmation before a link is made, and the page that shows it once. Helpers make
 //! links, too.
 
+use std::sync::Arc;
+
 use askama::Template;
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
+use symbolon_core::admin::Editable;
 use symbolon_core::ask::Receipt;
 use symbolon_core::login::LinkPurpose;
 
@@ -14,8 +18,9 @@ use super::super::question::QuestionPage;
 use super::super::{Console, address};
 use super::{below, called, nobody, page_of, ways_in};
 use crate::http::admin::{Admin, MadeLink, link_for};
+use crate::http::edit_form::{self, Edit, Snapshot};
 use crate::http::login::people::{again, go, render, stop};
-use crate::http::middleware::read::Named;
+use crate::http::middleware::read::{self, Named};
 use crate::i18n::Words;
 
 /// The page that shows a new invitation or reset link, which is a secret.
@@ -41,15 +46,23 @@ pub(super) async fn ask(console: Console, Named(name): Named) -> Result<Response
     Ok(render(&question(&console, &name, String::new())?))
 }
 
-pub(super) async fn make(console: Console, Named(name): Named) -> Result<Response, Response> {
-    let is_new = ways_in(&console, &console.view(), &name).is_empty();
+pub(super) async fn make(console: Console, Named(name): Named, request: Request) -> Response {
+    // The request needs no body.
+    let form = read::form(request.into_body()).await.unwrap_or_default();
+    let (object, save) = (Editable::User(name.clone()), |edit| create(&console, &name, edit));
+    edit_form::submit(&console.app, &form, object, |view| Some(Snapshot::of_user(view, &name)), save).await
+}
+
+async fn create(console: &Console, name: &str, edit: Arc<Edit>) -> Result<Response, Response> {
+    let is_new = ways_in(console, &console.view(), name).is_empty();
     let purpose = if is_new { LinkPurpose::Invitation } else { LinkPurpose::Reset };
-    match link_for(&console.app, Admin::of(&console.session), &name, purpose, true).await {
-        Ok(made) => Ok(show(&console, &name, &made, None)),
-        Err(error) if error.status == 400 => {
-            judge(&console, &name)?;
+    let admin = Admin::of(&console.session);
+    match edit.commit(|unchanged| link_for(&console.app, admin.provided(unchanged), name, purpose, true)).await {
+        Ok(made) => Ok(show(console, name, &made, None)),
+        Err(error) if error.status == 400 || error.error == "conflict" => {
+            judge(console, name)?;
             let problem = error.message.strip_prefix("link: ").unwrap_or(&error.message);
-            Ok(again(&question(&console, &name, console.app.text.say(problem).into_owned())?))
+            Ok(again(&question(console, name, console.app.text.say(problem).into_owned())?))
         }
         Err(error) => Err(error.into_response()),
     }
@@ -91,6 +104,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Que
         false => (text.link(name), text.link_lead()),
     };
     Ok(QuestionPage {
+        basis: Snapshot::of_user(&view, user).basis(),
         frame: console.frame(Here::People, ""),
         headline,
         points: vec![lead],

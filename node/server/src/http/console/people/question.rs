@@ -1,15 +1,19 @@
 //! The confirmation pages for actions on a person. Each explains the consequences, and whether they can be undone.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use symbolon_core::admin::{DeleteUser, EndSessions, ResetFactors, SetDisabled, SetMembership};
+use symbolon_core::admin::{DeleteUser, Editable, EndSessions, ResetFactors, SetDisabled, SetMembership};
 use symbolon_core::state::View;
 
 use super::super::Console;
 use super::super::frame::Here;
 use super::super::question::QuestionPage;
 use super::{below, called, nobody, page_of, resets};
+use crate::http::admin::Admin;
+use crate::http::edit_form::{self, Edit, Snapshot};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, Named, Wait};
 use crate::i18n::Words;
@@ -89,6 +93,16 @@ impl Act {
         if self == Act::MakeHelper { view.helper_group() } else { view.admin_group() }
     }
 
+    /// Whether the action gives a role to credentials that a lesser role could have chosen.
+    fn accepts_exposure(self, view: &View, user: &str) -> bool {
+        matches!(self, Act::MakeAdministrator | Act::MakeHelper) && view.withholds_role(user, self.group(view))
+    }
+
+    /// What the administrator confirms: this user, with or without the warning about their credentials.
+    fn snapshot(self, view: &View, user: &str) -> Snapshot {
+        Snapshot::of_user(view, user).assuming("exposed", self.accepts_exposure(view, user))
+    }
+
     /// Whether the action would end an administrator's access.
     fn shuts_out(self) -> bool {
         matches!(self, Act::Disable | Act::Delete | Act::Dismiss)
@@ -111,7 +125,7 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
     if matches!(act, Act::Disable | Act::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
     }
-    if matches!(act, Act::MakeAdministrator | Act::MakeHelper) && view.withholds_role(user, act.group(&view)) {
+    if act.accepts_exposure(&view, user) {
         let links = resets(console, &view, user).into_iter().map(|(page, label)| Words::link(&page, &label.plain()));
         points.insert(0, Words::joined([console.app.text.person.exposed()].into_iter().chain(links), "<br>"));
     }
@@ -121,6 +135,7 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
     let name = ACTS.iter().find(|(_, known)| *known == act).map_or("", |(name, _)| name);
     let site = console.app.site();
     Ok(QuestionPage {
+        basis: act.snapshot(&view, user).basis(),
         frame: console.frame(Here::People, ""),
         headline,
         points,
@@ -147,26 +162,30 @@ pub(super) async fn carry_out(
     let Some(act) = Act::read(&act) else { return Err(nobody(&name)) };
     act.judge(&console, &name)?;
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let (wait, user) = (Wait::chosen(form.get("wait")).or_soon(), name.clone());
-    let membership = |belongs| {
-        let group = act.group(&console.view()).to_owned();
-        SetMembership { user: name.clone(), group, belongs }
-    };
+    let (object, save) = (Editable::User(name.clone()), |edit| save(&console, &name, act, edit));
+    Ok(edit_form::submit(&console.app, &form, object, |view| Some(act.snapshot(view, &name)), save).await)
+}
+
+async fn save(console: &Console, name: &str, act: Act, edit: Arc<Edit>) -> Result<Response, Response> {
+    let (wait, user) = (Wait::chosen(edit.form.get("wait")).or_soon(), name.to_owned());
+    let admin = Admin::of(&console.session);
+    let membership =
+        |belongs| SetMembership { user: name.to_owned(), group: act.group(&edit.view).to_owned(), belongs };
     let done = match act {
-        Act::Disable => console.change(SetDisabled { name: user, disabled: true }, &wait).await,
-        Act::Enable => console.change(SetDisabled { name: user, disabled: false }, &wait).await,
-        Act::Delete => console.change(DeleteUser { name: user }, &wait).await,
-        Act::EndSessions => console.change(EndSessions { user }, &wait).await,
-        Act::ResetFactors => console.change(ResetFactors { name: user }, &wait).await,
-        Act::MakeAdministrator | Act::MakeHelper => console.change(membership(true), &wait).await,
-        Act::Dismiss => console.change(membership(false), &wait).await,
+        Act::Disable => console.save_with(&edit, admin, SetDisabled { name: user, disabled: true }, &wait).await,
+        Act::Enable => console.save_with(&edit, admin, SetDisabled { name: user, disabled: false }, &wait).await,
+        Act::Delete => console.save_with(&edit, admin, DeleteUser { name: user }, &wait).await,
+        Act::EndSessions => console.save_with(&edit, admin, EndSessions { user }, &wait).await,
+        Act::ResetFactors => console.save_with(&edit, admin, ResetFactors { name: user }, &wait).await,
+        Act::MakeAdministrator | Act::MakeHelper => console.save_with(&edit, admin, membership(true), &wait).await,
+        Act::Dismiss => console.save_with(&edit, admin, membership(false), &wait).await,
     };
     if act == Act::EndSessions && done.is_ok() {
-        console.app.tell_all_apps(&name);
+        console.app.tell_all_apps(name);
     }
     Ok(match done {
         Ok(((), receipt)) if act == Act::Delete => console.done("/ui/people", "deleted", &receipt),
-        Ok(((), receipt)) => console.done(&page_of(&name), "saved", &receipt),
-        Err(error) => again(&page(&console, &name, act, error.message)?),
+        Ok(((), receipt)) => console.done(&page_of(name), "saved", &receipt),
+        Err(error) => again(&page(console, name, act, error.message)?),
     })
 }

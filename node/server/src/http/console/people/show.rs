@@ -17,7 +17,7 @@ use super::list::PROPOSED_GROUPS;
 use super::{below, called, help, is_in_directory, nobody, page_of, question_of, resets, ways_in, why};
 use crate::http::account::app_passwords::{self, ShownAppPassword};
 use crate::http::account::{ShownApp, ShownSession, apps, shown_session};
-use crate::http::edit_form::{self, Edit};
+use crate::http::edit_form::{self, Edit, Snapshot};
 use crate::http::login::people::{again, go, render};
 use crate::http::login::session::session_id;
 use crate::http::middleware::read::{self, Named, Wait};
@@ -114,7 +114,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         app_passwords: app_passwords::listed(text, view, login_name, console.app.now()),
         other_groups: others.take(PROPOSED_GROUPS).map(|group| view.group_name(group)).collect(),
         groups,
-        claims: ClaimList::of(view.own_claims(login_name)),
+        claims: ClaimList::of(&Snapshot::of_user(view, login_name), view.own_claims(login_name)),
         problem: String::new(),
         frame,
     })
@@ -162,16 +162,17 @@ pub(super) async fn change_groups(
         Some(group) => (group, false),
         None => (form.get("join").unwrap_or_default().trim(), true),
     };
-    let known = if belongs { called_so(&console.view(), group) } else { None };
+    let view = console.view();
+    let known = if belongs { called_so(&view, group) } else { None };
     let group = known.as_deref().unwrap_or(group);
-    if let Some(question) = question_of(&console.view(), &name, group, belongs) {
+    if let Some(question) = question_of(&view, &name, group, belongs) {
         return Ok(go(&console.app.site().at(&question)));
     }
     if belongs {
         console.must_be_fresh_to_add_to(group)?;
     }
     let question = SetMembership { user: name.clone(), group: group.to_owned(), belongs };
-    match console.change(question, &Wait::default()).await {
+    match console.set_membership(&view, question).await {
         Ok(((), receipt)) => Ok(console.done(&page_of(&name), "saved", &receipt)),
         Err(error) => {
             let view = console.view();
@@ -188,7 +189,8 @@ pub(super) async fn change_claim(
     request: Request,
 ) -> Result<Response, Response> {
     let form = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
-    let snapshot = |view: &View| Some(ClaimList::of(view.own_claims(&name)).snapshot(&form));
+    let snapshot =
+        |view: &View| Some(ClaimList::of(&Snapshot::of_user(view, &name), view.own_claims(&name)).snapshot(&form));
     let save = |edit| save_claim(&console, &name, edit);
     Ok(edit_form::submit(&console.app, &form, Editable::User(name.clone()), snapshot, save).await)
 }

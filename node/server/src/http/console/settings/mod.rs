@@ -51,12 +51,17 @@ pub(super) fn routes() -> Routes {
 
 /// The section that a form edits. That of a new provider is empty.
 fn stored(console: &Console, view: &View, form: &Form) -> Result<SettingsSection, Response> {
-    match form.is_new {
-        true => Ok(SettingsSection::default()),
-        false => {
-            admin::settings::section_in(&console.app, view, &form.section()).map_err(IntoResponse::into_response)
-        }
+    if form.is_new {
+        return Ok(SettingsSection::default());
     }
+    let mut section =
+        admin::settings::section_in(&console.app, view, &form.section()).map_err(IntoResponse::into_response)?;
+    let is_suspended = form.section_name().is_some_and(|name| view.section(&name).is_some_and(|it| it.is_suspended));
+    if is_suspended && section.source == "cluster" {
+        // The list is only one side's, and must be entered again.
+        section.values.remove("allowed_groups");
+    }
+    Ok(section)
 }
 
 /// The response to a request whose body could not be read. On the site's page, an oversized body is due to the logo.

@@ -141,7 +141,7 @@ fn shown(value: &Value) -> String {
 
 /// The stored values of a form's fields. Secrets and images are sent only when they are changed.
 pub(super) fn snapshot(form: &Form, section: &SettingsSection) -> Snapshot {
-    form.specs().iter().fold(Snapshot::default(), |all, spec| {
+    form.specs().iter().fold(Snapshot::default().filtering(["allowed_groups"]), |all, spec| {
         let kind = match spec.control {
             Control::Secret | Control::Image => return all,
             Control::Checkbox => FieldKind::Checkbox,

@@ -10,6 +10,7 @@ use crate::http::console::Console;
 use crate::http::console::frame::Here;
 use crate::http::console::question::QuestionPage;
 use crate::http::console::routing::{Need, Routes, get};
+use crate::http::edit_form::Basis;
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{Named, Wait};
 
@@ -52,6 +53,7 @@ fn question<'a>(console: &'a Console, form: &Form, problem: String) -> QuestionP
     };
     let back = frame.at(&form.action());
     QuestionPage {
+        basis: Basis::default(),
         frame,
         headline,
         points: vec![effect],
