@@ -78,6 +78,11 @@ impl Change {
         }
     }
 
+    /// Whether this is the cutoff of [`Revocation::User`] for this user.
+    pub(crate) fn revokes_user(&self, user: &str) -> bool {
+        matches!(self, Change::CutOff(entry) if *entry == Subject::User(user).entry())
+    }
+
     /// A cutoff alone, without the permanent mark that a complete revocation has.
     pub fn cut_off(subject: Subject<'_>) -> Change {
         Change::CutOff(subject.entry())

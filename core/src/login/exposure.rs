@@ -7,11 +7,10 @@
 use std::collections::BTreeSet;
 
 use crate::ask::{Actor, Change, Revocation};
-use crate::crdt::Cell;
 use crate::fault::Invalid;
 use crate::state::{
     Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Membership, Passkey, Permission, Profile,
-    SectionName, StoredSection, Sub, Subject, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
+    SectionName, StoredSection, Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
 };
 
 /// Who controls how a credential is set.
@@ -151,7 +150,7 @@ impl Edit {
 /// Whether any concurrent value links an account to the user. A link that lost against another user's takes effect if
 /// that user has concurrently unlinked the account.
 fn may_be_linked(state: &View, id: &str, user: &str) -> bool {
-    let all = state.cells.get(&CellId::of::<UpstreamIdentity>(id)).into_iter().flat_map(Cell::siblings);
+    let all = state.cells.get(&CellId::of::<UpstreamIdentity>(id)).into_iter().flat_map(|cell| cell.siblings());
     all.filter_map(|sibling| sibling.value.read::<UpstreamIdentity>()).any(|it| it.user == user && !it.is_removed)
 }
 
@@ -206,8 +205,7 @@ fn amend(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(
 /// with them.
 fn clear(state: &View, user: &str, changes: &mut Vec<Change>, edit: impl FnOnce(&mut Exposure)) {
     let Some(mut record) = after(state, user, changes) else { return };
-    let sessions = Subject::User(user).entry();
-    if !changes.iter().any(|change| matches!(change, Change::CutOff(entry) if *entry == sessions)) {
+    if !changes.iter().any(|change| change.revokes_user(user)) {
         changes.extend(Change::revoke(Revocation::User(user), state));
     }
     edit(&mut record);
