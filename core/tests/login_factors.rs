@@ -183,6 +183,26 @@ fn a_change_ends_everything_but_the_browser_that_made_it() {
 }
 
 #[test]
+fn revocation_between_a_change_and_its_response_ends_the_continued_session() {
+    for is_revoked in [false, true] {
+        let mut cluster = two_nodes();
+        let session = sign_in(&mut cluster, 0, "eva");
+        let started = cluster.ask(0, SetUpAuthenticator { session: session.clone() }).unwrap();
+        let code = App(BASE32_NOPAD.decode(started.secret.as_bytes()).unwrap()).code(&cluster, 0);
+        let call =
+            cluster.begin(0, NewAuthenticator { session: session.clone(), hidden: started.hidden, code }, None);
+        cluster.run_ms(1_000);
+        let (_, receipt) = cluster.answers.remove(&call).unwrap();
+        if is_revoked {
+            cluster.ask(0, EndSessions { user: "eva".into() }).unwrap();
+        }
+        let cookie = cluster.ask(0, ContinueAfter { session, receipt }).unwrap().cookie;
+        cluster.run_ms(1_000);
+        assert_eq!([0, 1].map(|node| is_open(&cluster, node, &cookie)), [!is_revoked; 2]);
+    }
+}
+
+#[test]
 fn changes_take_a_full_sign_in_of_the_last_minutes() {
     let mut cluster = two_nodes();
     let session = sign_in(&mut cluster, 0, "eva");

@@ -40,6 +40,8 @@ pub struct Receipt {
     /// Whether the change [is a revocation](super::is_revocation). The node's HTTP interface sets this for requests with
     /// a write concern; without one, `held_by` is always empty.
     pub is_revocation: bool,
+    /// The greatest number among the cutoffs that the change wrote, or 0. Later cutoffs have greater numbers.
+    pub last_cutoff: u64,
 }
 
 impl Receipt {

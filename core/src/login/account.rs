@@ -15,7 +15,7 @@ use super::second::use_code;
 use super::session::{self, Session};
 use super::totp;
 use super::webauthn::{self, Answer, Made};
-use crate::ask::{Change, Context, Decided, Decision, Revocation, Stop, Work};
+use crate::ask::{Change, Context, Decided, Decision, Receipt, Revocation, Stop, Work};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 use crate::state::{
@@ -134,6 +134,14 @@ pub struct UntieUpstream {
 
 /// Opens a new session for a browser whose user has just changed something, which ended the former one. It does not
 /// validate the former session, so it is for this purpose only.
+pub struct ContinueAfter {
+    /// The former session.
+    pub session: Session,
+    /// The receipt of the change. A revocation after that change also applies to the new session.
+    pub receipt: Receipt,
+}
+
+/// Like [`ContinueAfter`], for a caller that rules out any other request since the change.
 pub struct ContinueSession {
     /// The former session.
     pub session: Session,
@@ -585,7 +593,19 @@ impl Decision for ContinueSession {
     const NAME: &'static str = "continue_session";
 
     fn judge(&self, on: &Context<'_>) -> Decided<LoggedIn, LoginFault> {
-        let known = on.state.knowing_own_cutoff(&self.session.user, &self.session.known);
+        let receipt = Receipt { last_cutoff: u64::MAX, ..Receipt::default() };
+        ContinueAfter { session: self.session.clone(), receipt }.judge(on)
+    }
+}
+
+impl Decision for ContinueAfter {
+    type Value = LoggedIn;
+    type Fault = LoginFault;
+
+    const NAME: &'static str = "continue_session";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<LoggedIn, LoginFault> {
+        let known = on.state.with_own_cutoffs(&self.session.user, &self.session.known, self.receipt.last_cutoff);
         let session = Session { sid: *on.crypto.bytes(), known, ..self.session.clone() };
         let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
         Ok((LoggedIn { cookie, session }, Vec::new()))

@@ -89,7 +89,7 @@ pub enum FirstFactor {
 
 /// A completed enrolment.
 pub struct Enrolled {
-    /// The session with which the browser continues, after [`ContinueSession`](super::ContinueSession).
+    /// The session with which the browser continues, after [`ContinueAfter`](super::ContinueAfter).
     pub session: Session,
     /// The recovery codes.
     pub codes: Codes,

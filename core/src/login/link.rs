@@ -448,7 +448,7 @@ impl Decision for ReadLink {
 }
 
 impl Decision for UseLink {
-    /// The session with which the browser continues, after [`ContinueSession`](super::ContinueSession).
+    /// The session with which the browser continues, after [`ContinueAfter`](super::ContinueAfter).
     type Value = Session;
     type Fault = LinkFault;
 

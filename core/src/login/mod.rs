@@ -32,8 +32,9 @@ mod upstream;
 pub mod webauthn;
 
 pub use account::{
-    AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, MIN_PASSWORD_CHARS, NewAuthenticator,
-    NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream,
+    AccountFault, AddPasskey, ChangePassword, Codes, ContinueAfter, ContinueSession, MIN_PASSWORD_CHARS,
+    NewAuthenticator, NewPasskey, NewRecoveryCodes, RemovePasskey, SetUpAuthenticator, SetUpStarted,
+    StopSecondFactor, UntieUpstream,
 };
 pub use app_password::{
     AppPasswordDenial, AppPasswordStatus, CreateAppPassword, CreatedAppPassword, MAX_APP_PASSWORD_LIFETIME,

@@ -14,7 +14,7 @@ use crate::ask::{
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::login::exposure::{Channel, end_acceptances};
 use crate::mutants::{self, Mutant};
-use crate::state::{Activity, LookupQuorum, MissingData, View, WriteKind};
+use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
 use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
 /// How often one question may be put off, for peers and for slow work together.
@@ -285,8 +285,8 @@ impl Replica {
                     basis.entries |= self.cut_off(owner, self.clock.wall().after(CUTOFF_TTL));
                 }
             }
-            Change::CutOff(entry) => basis.entries |= self.cut_off(entry, self.clock.wall().after(CUTOFF_TTL)),
-            Change::CutOffForFirstFactor(entry) => basis.entries |= self.cut_off_for_first_factor(entry),
+            Change::CutOff(entry) => self.cut_off_for_request(self.journal.replica_id().node, entry, basis),
+            Change::CutOffForFirstFactor(entry) => self.cut_off_for_request(FIRST_FACTOR_AUTHOR, entry, basis),
             Change::AddWrappingKey(key) => {
                 let (cells, record) = self.add_wrapping_key(key, "set");
                 basis.cells |= cells;

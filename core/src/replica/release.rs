@@ -69,7 +69,7 @@ impl Replica {
     /// Sends an answer that is durable here, or lets it wait until enough peers hold its changes. An answer without changes waits
     /// until they hold everything that it was decided on.
     fn answer_or_wait(&mut self, call: CallId, answer: Next, concern: Option<WriteConcern>, basis: Basis) {
-        let changed = basis.changed();
+        let (changed, last_cutoff) = (basis.changed(), basis.last_cutoff);
         let peers = self.gossip.peers.len();
         let wanted = concern.map_or(0, |concern| self.wanted_holders(concern.holders));
         let Some(concern) = concern.filter(|_| peers > 0) else {
@@ -77,7 +77,7 @@ impl Replica {
             return self.go_on(
                 call,
                 answer,
-                Receipt { changed, held_by: Vec::new(), peers, concern_met, ..Receipt::default() },
+                Receipt { changed, held_by: Vec::new(), peers, concern_met, last_cutoff, ..Receipt::default() },
             );
         };
         let (view, all) = (self.journal.durable(), !changed);
@@ -92,7 +92,7 @@ impl Replica {
         let record = view.nodes.get(&own.node).filter(|_| all || basis.record).map_or(0, |record| record.version);
         let until = self.clock.tick().after(concern.within);
         let needed = Needed { vector, arrivals, record, told: matches!(answer, Next::Decide(_)) };
-        self.questions.wait(WaitingCaller { call, answer, wanted, changed, until, needed });
+        self.questions.wait(WaitingCaller { call, answer, last_cutoff, wanted, changed, until, needed });
         self.answer_satisfied();
     }
 
@@ -103,10 +103,17 @@ impl Replica {
     }
 
     fn answer_waiting(&mut self, waiting: WaitingCaller) {
-        let WaitingCaller { call, answer, wanted, changed, needed, .. } = waiting;
+        let WaitingCaller { call, answer, last_cutoff, wanted, changed, needed, .. } = waiting;
         let held_by = needed.holders(&self.gossip);
         let concern_met = held_by.len() >= wanted;
-        let receipt = Receipt { changed, held_by, peers: self.gossip.peers.len(), concern_met, ..Receipt::default() };
+        let receipt = Receipt {
+            changed,
+            held_by,
+            peers: self.gossip.peers.len(),
+            concern_met,
+            last_cutoff,
+            ..Receipt::default()
+        };
         self.go_on(call, answer, receipt);
     }
 

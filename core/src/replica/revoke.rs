@@ -1,10 +1,11 @@
 //! Writes cutoffs, and the revocations that the replica makes without a request.
 
 use super::Replica;
+use super::parts::Basis;
 use crate::ask::{Change, Revocation};
 use crate::config::CUTOFF_TTL;
-use crate::crdt::ReplicaId;
-use crate::state::{EntryId, FIRST_FACTOR_AUTHOR, Names};
+use crate::crdt::{NodeId, ReplicaId};
+use crate::state::{EntryId, Names};
 use crate::time::Wall;
 
 impl Replica {
@@ -28,19 +29,21 @@ impl Replica {
 
     /// Writes a cutoff in this replica's name.
     pub(super) fn cut_off(&mut self, entry: EntryId, expiry: Wall) -> bool {
-        self.write_cutoff(self.journal.replica_id(), entry, expiry)
+        self.write_cutoff(self.journal.replica_id(), entry, expiry).is_some()
     }
 
-    /// Carries out [`Change::CutOffForFirstFactor`].
-    pub(super) fn cut_off_for_first_factor(&mut self, entry: EntryId) -> bool {
-        let author = ReplicaId { node: FIRST_FACTOR_AUTHOR, ..self.journal.replica_id() };
-        self.write_cutoff(author, entry, self.clock.wall().after(CUTOFF_TTL))
+    /// Writes a cutoff that a request asks for, and notes its number for the receipt.
+    pub(super) fn cut_off_for_request(&mut self, node: NodeId, entry: EntryId, basis: &mut Basis) {
+        let author = ReplicaId { node, ..self.journal.replica_id() };
+        if let Some(number) = self.write_cutoff(author, entry, self.clock.wall().after(CUTOFF_TTL)) {
+            (basis.entries, basis.last_cutoff) = (true, number.max(basis.last_cutoff));
+        }
     }
 
     /// Only the greatest number of an author counts, so each exceeds the last one, even if the clock went back.
-    fn write_cutoff(&mut self, author: ReplicaId, entry: EntryId, expiry: Wall) -> bool {
+    fn write_cutoff(&mut self, author: ReplicaId, entry: EntryId, expiry: Wall) -> Option<u64> {
         let known = self.journal.head().entries.get(&entry).and_then(Names::read).unwrap_or_default();
         let number = self.clock.stamp().0.max(known.0.get(author).saturating_add(1));
-        self.journal.add_entry(expiry, entry, Names::one(author, number).write(), true)
+        self.journal.add_entry(expiry, entry, Names::one(author, number).write(), true).then_some(number)
     }
 }

@@ -139,6 +139,11 @@ impl View {
     /// Adds the last cutoff that this node wrote for a user to `known`. So a user who ended all their other sessions
     /// keeps the current session.
     pub fn knowing_own_cutoff(&self, user: &str, known: &KnownCutoffs) -> KnownCutoffs {
+        self.with_own_cutoffs(user, known, u64::MAX)
+    }
+
+    /// Like [`View::knowing_own_cutoff`], without the cutoffs whose numbers are greater than `last`.
+    pub(crate) fn with_own_cutoffs(&self, user: &str, known: &KnownCutoffs, last: u64) -> KnownCutoffs {
         let own = ReplicaId { node: self.identity.node, incarnation: self.identity.incarnation };
         let [everybody, of_user] = [0, 1].map(|place| known.0.get(place).cloned().unwrap_or_default());
         let mut of_user = of_user;
@@ -146,8 +151,8 @@ impl View {
         let authors = [own, ReplicaId { node: FIRST_FACTOR_AUTHOR, ..own }];
         // The mark of this cutoff must not count as an awaited one.
         of_user.0 = of_user.0.iter().filter(|(name, _)| !authors.map(awaiting).contains(name)).collect();
-        for (author, number) in names.0.iter().filter(|(author, _)| authors.contains(author)) {
-            of_user.0.raise(author, number);
+        for (author, number) in names.0.iter().filter(|(author, _)| last > 0 && authors.contains(author)) {
+            of_user.0.raise(author, number.min(last));
         }
         KnownCutoffs(vec![everybody, of_user])
     }

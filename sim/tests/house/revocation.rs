@@ -64,7 +64,7 @@ const RULES: &[Rule] = &[
         remedy: REVOKE,
     },
     Rule {
-        patterns: &["Change::CutOff", ".cut_off(", ".cut_off_for_first_factor(", "Names::one("],
+        patterns: &["Change::CutOff", ".cut_off(", ".cut_off_for_request(", "Names::one("],
         // Authorization only classifies changes.
         permitted: &[
             "admin/authorize.rs",

@@ -125,6 +125,8 @@ pub struct Basis {
     pub record: bool,
     /// Data that is never sent to peers.
     pub local: bool,
+    /// The greatest number among the cutoffs that the change wrote, or 0.
+    pub last_cutoff: u64,
 }
 
 impl Basis {
@@ -138,6 +140,7 @@ impl Basis {
 pub struct WaitingCaller {
     pub call: CallId,
     pub answer: Next,
+    pub last_cutoff: u64,
     /// How many peers shall hold the change.
     pub wanted: usize,
     pub changed: bool,

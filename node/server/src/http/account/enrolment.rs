@@ -13,7 +13,7 @@ use serde_json::json;
 use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
-    BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, Codes, ContinueSession, ENROLMENT_TTL_MS, Enrol, Enrolled,
+    BeginAuthenticatorEnrolment, BeginPasskeyEnrolment, Codes, ContinueAfter, ENROLMENT_TTL_MS, Enrol, Enrolled,
     Enrolling, EnrolmentProof, FirstFactor, LoginFault, OpenSession, ReadEnrolment, ReadEnrolmentLink,
     ResumeEnrolment, ShowSecondFactor,
 };
@@ -93,12 +93,12 @@ impl<'a> Enrollee<'a> {
     async fn enrol(&self, factor: FirstFactor, request: &str) -> Result<(Codes, String, Cookies), ApiError> {
         let (app, actor) = (self.app, Actor::User(self.user.clone()));
         let question = Enrol { proof: self.proof.clone(), user: self.user.clone(), factor };
-        let Enrolled { session, codes } =
-            app.ask(actor.clone(), question, Some(soon())).await?.0.inspect_err(|fault| {
-                app.note_refusal(&actor, Enrol::NAME, self.user.clone(), &fault.to_string());
-            })?;
+        let (answer, receipt) = app.ask(actor.clone(), question, Some(soon())).await?;
+        let Enrolled { session, codes } = answer.inspect_err(|fault| {
+            app.note_refusal(&actor, Enrol::NAME, self.user.clone(), &fault.to_string());
+        })?;
         app.tell_all_apps(&self.user);
-        let logged_in = app.ask(actor, ContinueSession { session }, None).await?.0?;
+        let logged_in = app.ask(actor, ContinueAfter { session, receipt }, None).await?.0?;
         let SignInStep::In(session, mut cookies) = self.visitor.welcome(logged_in, ShowSecondFactor::NAME).await?
         else {
             return Err(LoginFault::TooLate.into());

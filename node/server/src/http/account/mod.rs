@@ -24,11 +24,11 @@ use serde_json::json;
 use symbolon_core::admin::{
     EndListedSession, EndSessions, {Conditional, Precondition},
 };
-use symbolon_core::ask::{Actor, Question};
+use symbolon_core::ask::{Actor, Question, Receipt};
 use symbolon_core::config::Upstream;
 use symbolon_core::login::webauthn::Answer;
 use symbolon_core::login::{
-    AccountFault, AddPasskey, ChangePassword, Codes, ContinueSession, NewAuthenticator, NewPasskey, NewRecoveryCodes,
+    AccountFault, AddPasskey, ChangePassword, Codes, ContinueAfter, NewAuthenticator, NewPasskey, NewRecoveryCodes,
     RemovePasskey, Session, SetUpAuthenticator, SetUpStarted, StopSecondFactor, UntieUpstream, totp,
 };
 use symbolon_core::oauth::{Form, TakeBack};
@@ -233,19 +233,21 @@ impl Person {
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        self.apply_if(Vec::new(), question).await
+        Ok(self.apply_if(Vec::new(), question).await?.0)
     }
 
-    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, question: Q) -> Result<T, ApiError>
+    async fn apply_if<Q, T>(&self, preconditions: Vec<Precondition>, question: Q) -> Result<(T, Receipt), ApiError>
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
         let actor = Actor::User(self.session.user.clone());
-        let answer = self.app.ask(actor.clone(), Conditional(preconditions, question), Some(soon())).await?.0?;
+        let (answer, receipt) =
+            self.app.ask(actor.clone(), Conditional(preconditions, question), Some(soon())).await?;
+        let answer = answer?;
         if let Err(fault) = &answer {
             self.app.note_refusal(&actor, Q::NAME, self.session.user.clone(), &fault.to_string());
         }
-        Ok(answer?)
+        Ok((answer?, receipt))
     }
 
     /// Changes how the person signs in. That ends all their sessions, so this browser gets new cookies with the answer.
@@ -253,9 +255,10 @@ impl Person {
     where
         Q: Question<Answer = Result<T, AccountFault>>,
     {
-        let (answer, actor) = (self.apply(question).await?, Actor::User(self.session.user.clone()));
+        let (answer, receipt) = self.apply_if(Vec::new(), question).await?;
+        let actor = Actor::User(self.session.user.clone());
         self.app.tell_all_apps(&self.session.user);
-        let next = self.app.ask(actor, ContinueSession { session: self.session.clone() }, None).await?.0?;
+        let next = self.app.ask(actor, ContinueAfter { session: self.session.clone(), receipt }, None).await?.0?;
         self.app.list_session(&next.session, self.place);
         let left_s = next.session.expires.seconds().saturating_sub(self.app.now().seconds());
         let mut cookies = Cookies::of_session(&self.app, &next.cookie, left_s);

@@ -134,7 +134,7 @@ async fn save_name(person: &Person, edit: Arc<Edit>) -> Response {
     let display_name = edit.form.get("name").unwrap_or_default().to_owned();
     let question = SetDisplayName { session: person.session.clone(), name: display_name.clone() };
     match edit.commit(|precondition| person.apply_if(vec![precondition], question)).await {
-        Ok(()) => person.show_done("name"),
+        Ok(_) => person.show_done("name"),
         Err(error) if error.status == 409 => {
             let stored = ProfileSection::of(&person.app, &edit.view, &person.session.user);
             let section = ProfileSection { display_name, basis: edit.basis.clone(), ..stored };

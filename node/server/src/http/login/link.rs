@@ -13,7 +13,7 @@ use hyper::header::HeaderMap;
 use serde_json::json;
 use symbolon_core::ask::Question;
 use symbolon_core::login::{
-    AccountFault, AddPasskeyByLink, ContinueSession, DemandSecondFactor, LinkFault, LinkPurpose, NewPasskeyByLink,
+    AccountFault, AddPasskeyByLink, ContinueAfter, DemandSecondFactor, LinkFault, LinkPurpose, NewPasskeyByLink,
     OpenLinkSession, OpenSession, Opened, ReadLink, Session, UseLink,
 };
 use symbolon_core::mutants::{self, Mutant};
@@ -155,7 +155,8 @@ impl<'a> Holder<'a> {
         Q: Question<Answer = Result<Session, LinkFault>>,
     {
         let (app, user) = (self.app, &self.opened.user);
-        let session = match app.ask(self.visitor.actor(), question, Some(soon())).await?.0 {
+        let (answer, receipt) = app.ask(self.visitor.actor(), question, Some(soon())).await?;
+        let session = match answer {
             Ok(session) => session,
             Err(fault) => {
                 app.note_refusal(&self.visitor.actor(), Q::NAME, user.clone(), &fault.to_string());
@@ -165,7 +166,7 @@ impl<'a> Holder<'a> {
             }
         };
         app.tell_all_apps(user);
-        let logged_in = app.ask(self.visitor.actor(), ContinueSession { session }, None).await?.0?;
+        let logged_in = app.ask(self.visitor.actor(), ContinueAfter { session, receipt }, None).await?.0?;
         if !logged_in.session.meets_policy(&app.handle.view()) {
             return self.continue_with_enrolment(logged_in.session).await;
         }
