@@ -457,6 +457,16 @@ fn protective_changes_stay_until_the_files_edit_the_same_field() {
 }
 
 #[test]
+fn first_audience_outside_the_files_stays() {
+    let files = json!({ "app/shop": { "for": "everyone", "redirect_uris": ["https://a.example/"] } });
+    let mut world = applied();
+    apply(&mut world, &files, "other");
+    make(&mut world, &EditClient { id: "shop".into(), profile: json!({ "audience": ["y"] }) });
+    assert_eq!(apply(&mut world, &files, "other"), ["replacement_kept"]);
+    assert_eq!(world.view.get::<Client>("shop").unwrap().audience, ["y"]);
+}
+
+#[test]
 fn outside_relaxations_are_reversed_and_do_not_block_edits_to_the_files() {
     let files = |uri: &str| json!({ "app/shop": { "for": "everyone", "redirect_uris": [uri], "audience": ["x"] } });
     let mut world = applied();

@@ -370,6 +370,23 @@ fn rival_keys_suspend_an_app_until_a_version_is_chosen() {
 }
 
 #[test]
+fn merge_never_lifts_the_scope_limit_of_an_mcp_server() {
+    let mut cluster = Cluster::of(3);
+    let servers = |scopes: [&str; 2]| {
+        let server = |scope| json!({ "client_name": "Tools", "mcp_resource": "https://mcp.example", "scope": scope });
+        Write([0, 1].map(|id| put(id, &parse::<Client>(&server(scopes[id])))).into())
+    };
+    cluster.ask(0, servers(["r w", "r w"]));
+    isolate(&mut cluster, true);
+    cluster.ask(0, servers(["r", "r"]));
+    cluster.ask(1, servers(["w", ""]));
+    isolate(&mut cluster, false);
+    let suspended = view(&cluster, 2).conflicts().filter(|it| it.is_suspended).map(|it| it.cell.id.to_string());
+    assert_eq!(Vec::from_iter(suspended), ["0"]);
+    assert_eq!(json!(view(&cluster, 2).get::<Client>("1").unwrap().scopes), json!(["r"]));
+}
+
+#[test]
 fn resolving_an_unsafe_merge_keeps_the_other_restrictions() {
     let mut cluster = Cluster::of(3);
     let id = cluster.create_client(0);

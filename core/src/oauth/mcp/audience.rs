@@ -7,7 +7,7 @@ use super::is_reserved_scope;
 use crate::ask::Context;
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    CredentialKind, Requirements, Revocable, Subject, Validity, View, canonical_mcp_resource, enforce,
+    Client, CredentialKind, Member, Requirements, Revocable, Subject, Validity, View, canonical_mcp_resource, enforce,
 };
 use crate::time::Wall;
 
@@ -103,6 +103,7 @@ pub(in crate::oauth) fn limit_scope(
     for url in audience {
         let had_scopes = records_for(records, url).any(|record| record.has_scopes);
         match view.mcp_servers_at(url).first() {
+            Some((id, _)) if view.is_suspended(Client::COLLECTION, id) => return None,
             Some((_, server)) if had_scopes || !server.scopes.is_empty() => servers.push(*server),
             _ => return Some(scope),
         }

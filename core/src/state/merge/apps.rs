@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use super::Editable;
-use super::rules::{Merger, merge_fields};
+use super::rules::{Merger, Rivals, merge_fields};
 use crate::state::{AppProtocol, Client, ClientAuthMethod};
 
 type Text = Option<String>;
@@ -13,6 +13,18 @@ impl Merger<'_> {
     fn authentication(&mut self, field: &str, ours: &mut Authentication, theirs: &Authentication) {
         self.unless_laxer(theirs.0 == ClientAuthMethod::None, |merger| merger.keys(field, ours, theirs));
     }
+
+    /// An empty audience stands for the issuer, so a first audience replaces a grant instead of adding one.
+    fn audience(&mut self, field: &str, ours: &mut Vec<String>, theirs: &Vec<String>) {
+        match ours.is_empty() && self.rivals == Rivals::Theirs {
+            true => _ = self.sensitive(field, ours, theirs),
+            false => self.grants(field, ours, theirs),
+        }
+    }
+}
+
+fn allows_every_scope(app: &Client) -> bool {
+    app.mcp_resource.is_some() && app.scopes.is_empty()
 }
 
 impl Editable for Client {
@@ -27,8 +39,9 @@ impl Editable for Client {
             authentication: "token_endpoint_auth_method" = auth_method + jwks + jwks_uri
                 + token_endpoint_auth_signing_alg + tls_client_auth_subject_dn + tls_client_auth_san_dns
                 + tls_client_auth_san_uri + tls_client_auth_san_ip + tls_client_auth_san_email;
-            grants: "grant_types" = grants, "scope" = scopes, redirect_uris, post_logout_redirect_uris, audience,
+            grants: "grant_types" = grants, redirect_uris, post_logout_redirect_uris,
                 authorization_details_types, origins, public_paths;
+            audience: audience;
             optional_grants: keycloak_service_roles;
             filter: token_groups, keycloak_default_scopes, keycloak_roles, saml_attributes, mcp_clients;
             restrictions: mcp_blocked_clients;
@@ -45,14 +58,19 @@ impl Editable for Client {
             later: "client_name" = name, id_token_signed_response_alg, userinfo_signed_response_alg,
                 introspection_signed_response_alg, initiate_login_uri, client_uri, logo_uri, policy_uri, tos_uri,
                 contacts, application_type, recipe, upstream_url, protect, ldap, backchannel_logout_uri;
-            => except created, creation, saml_acs_urls, saml_acs_indexes
+            => except created, creation, scopes, saml_acs_urls, saml_acs_indexes
+        }
+        match allows_every_scope(self) || allows_every_scope(theirs) {
+            true => merger.ranked("scope", &mut self.scopes, &theirs.scopes, |scopes| !scopes.is_empty()),
+            false => merger.grants("scope", &mut self.scopes, &theirs.scopes),
         }
         merge_acs(self, theirs, merger);
     }
 
     fn is_safe(&self, sources: &[&Client]) -> bool {
         let is_new = |test: &dyn Fn(&Client) -> bool| test(self) && !sources.iter().any(|source| test(source));
-        let hazards: [fn(&Client) -> bool; 7] = [
+        let hazards: [fn(&Client) -> bool; 8] = [
+            allows_every_scope,
             |app| !app.needs_pkce(),
             // An empty audience stands for the issuer, and an empty list of URLs is invalid.
             |app| app.audience.is_empty(),
