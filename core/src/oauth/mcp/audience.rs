@@ -99,11 +99,17 @@ pub(in crate::oauth) fn limit_scope(
     if !view.has_mcp_servers() || mutants::on(Mutant::FixedMcpClientKeepsScope) {
         return Some(scope);
     }
+    if audience
+        .iter()
+        .flat_map(|url| view.mcp_servers_at(url))
+        .any(|(id, _)| view.is_suspended(Client::COLLECTION, id))
+    {
+        return None;
+    }
     let mut servers = Vec::new();
     for url in audience {
         let had_scopes = records_for(records, url).any(|record| record.has_scopes);
         match view.mcp_servers_at(url).first() {
-            Some((id, _)) if view.is_suspended(Client::COLLECTION, id) => return None,
             Some((_, server)) if had_scopes || !server.scopes.is_empty() => servers.push(*server),
             _ => return Some(scope),
         }
