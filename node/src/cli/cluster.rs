@@ -99,14 +99,19 @@ impl Bootstrap {
             members.push(self.meet(client, origin, password, None).await?);
         }
         let mut problems = self.meet_others(client, password, &mut members).await?;
-        for member in &members {
-            for other in members.iter().filter(|other| other.id != member.id) {
-                let endpoint = ("POST", "/api/admin/nodes/seed");
-                let answer =
-                    client.ask(&member.origin, endpoint, Some(&member.cookie), Some(&json!(other.seed))).await?;
+        let seeds = Vec::from_iter(members.iter().map(|member| (member.id.clone(), json!(member.seed))));
+        for member in &mut members {
+            let (own, endpoint) = (member.id.clone(), ("POST", "/api/admin/nodes/seed"));
+            for (_, seed) in seeds.iter().filter(|(id, _)| *id != own) {
+                let mut answer = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                // After its first pin, a new node receives the cluster's users and policies, which can end the session.
+                if answer.status == 401 || answer.status == 403 {
+                    *member = self.meet(client, &member.origin, password, Some(&own)).await?;
+                    answer = client.ask(&member.origin, endpoint, Some(&member.cookie), Some(seed)).await?;
+                }
                 answer.success(&member.origin)?;
             }
-            say(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, members.len() - 1));
+            say(&format!("{}  {}  pinned {} peers\n", member.name, member.origin, seeds.len() - 1));
         }
         match self.wait_until_equal(client, &members).await {
             Ok(waited) => say(&format!("all {} nodes converged after {} ms\n", members.len(), waited.as_millis())),
