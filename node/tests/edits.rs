@@ -262,6 +262,20 @@ async fn stale_page_does_not_lift_a_newer_restriction() {
 }
 
 #[tokio::test]
+async fn stale_confirmation_does_not_apply_to_a_recreated_app() {
+    let world = world().await;
+    let mut alice = administrator(&world).await;
+    for (path, status) in [("/ui/apps/wiki/secret", 200), ("/ui/apps/wiki/delete", 303)] {
+        let basis = open(&mut alice, path).await;
+        world.json("DELETE", "/api/admin/clients/wiki", None).await;
+        let wiki = json!({ "client_id": "wiki", "client_name": "Wiki", "redirect_uris": uris("a") });
+        world.json("POST", "/api/admin/clients", Some(wiki)).await.expect(201);
+        let refused = alice.post(path, &[(SHOWN, &basis), ("sure", "Wiki")]).await.expect(409);
+        alice.post(path, &[(SHOWN, &shown(&refused, path)), ("sure", "Wiki")]).await.expect(status);
+    }
+}
+
+#[tokio::test]
 async fn stale_page_does_not_apply_to_a_recreated_user() {
     let world = world().await;
     let mut alice = administrator(&world).await;

@@ -74,6 +74,7 @@ const SILENT: &[&str] = &[
 ];
 /// Prefixes of literals that are not messages: headers, names within audit lines, and output of commands.
 const NO_MESSAGES: &[&str] = &[
+    "`symbolon apply`",
     " out of ",
     "$apr1$ ",
     "$gy$ ",

@@ -253,7 +253,7 @@ texts! {
         not_yours_lead(link)
     }
     save_bar: SaveBar {
-        save, unsaved, conflict(field, value)
+        save, unsaved, conflict(field, value), cleared(field), outdated
     }
     groups: Groups {
         title, lead, group, members, new, name, name_help, description, create, none, none_lead, more
@@ -290,7 +290,8 @@ texts! {
     }
     person: Person {
         active, disabled, never_in, edit, new_link, new_password, sessions, no_sessions, apps, no_apps, app, since, end_sessions, groups,
-        no_groups, role_withheld, own_role_withheld(link), exposed, leave(group), join, add, about(name),
+        no_groups, role_withheld, own_role_withheld(link), exposed, exposed_accounts, newly_exposed,
+        leave(group), join, add, about(name),
         user_name, email, unconfirmed, phone, signs_in_with, password_changed, imported_hash, changed, sub, cannot_get_in, see_why, lost, lost_lead,
         reset_factors, end_access, end_access_lead, is_disabled_lead, enable, disable, delete, locked_out, until_confirmed,
         confirmed_by_mail, usable, none_usable, after_second_step, ask_for_others
@@ -309,7 +310,10 @@ texts! {
     helping: Helping {
         let_in, why, disabled, in_directory, only_administrators, not_by_you(name), not_by_you_lead(link), not_yours_lead(link)
     }
-    managed: ManagedObject { badge(name), title(name), edits, user_edits, group_edits, scope_edits, release }
+    managed: ManagedObject {
+        badge(name), title(name), edits(command), user_edits(command), group_edits(command), scope_edits(command),
+        release
+    }
     conflicts: Conflicts {
         title, lead, empty, notice, review, fields(object, fields), suspended, not_merged, version, result, merged,
         not_set, same, choose, keep, more(count), resolved(object), not_resolved(object)

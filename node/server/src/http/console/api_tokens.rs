@@ -199,6 +199,7 @@ fn find(console: &Console, id: &str) -> Result<ApiToken, Response> {
 fn revocation_page<'a>(console: &'a Console, id: &str, problem: String) -> Result<QuestionPage<'a>, Response> {
     let (token, text, site) = (find(console, id)?, &console.app.text.api_tokens, console.app.site());
     Ok(QuestionPage {
+        warning: None,
         basis: Basis::default(),
         frame: console.frame(Here::Settings, ""),
         headline: text.revoke_question(&token.name),

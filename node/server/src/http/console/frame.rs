@@ -95,6 +95,17 @@ struct Managed<'a> {
 }
 
 impl Managed<'_> {
+    /// What applying the configuration does to edits of this object.
+    fn effect(&self) -> Words<'_> {
+        let (text, command) = (&self.frame.text.managed, Words::with_code("`symbolon apply`"));
+        match self.kind {
+            ObjectKind::User => text.user_edits(command),
+            ObjectKind::Group => text.group_edits(command),
+            ObjectKind::Scope => text.scope_edits(command),
+            _ => text.edits(command),
+        }
+    }
+
     /// The key as one argument of a shell command.
     fn quoted_key(&self) -> String {
         Syntax::Sh.quote(&self.key, Within::Nothing)

@@ -216,6 +216,7 @@ fn deletion<'a>(console: &'a Console, name: &str, problem: String) -> Result<Que
     let (text, site) = (&console.app.text.group, console.app.site());
     let base = site.at(&page_of_group(name));
     Ok(QuestionPage {
+        warning: None,
         basis: Basis::default(),
         frame: console.frame(Here::Groups, ""),
         headline: text.delete(console.view().group_name(name)),

@@ -11,6 +11,7 @@ use crate::i18n::Words;
 pub(super) struct QuestionPage<'a> {
     pub(super) frame: Frame,
     pub(super) headline: Words<'a>,
+    pub(super) warning: Option<Words<'a>>,
     pub(super) points: Vec<Words<'a>>,
     /// Whether it can be undone.
     pub(super) last: Words<'a>,

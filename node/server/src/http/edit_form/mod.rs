@@ -3,6 +3,7 @@
 //! A page describes its fields as a [`Snapshot`], and renders that snapshot's [`Basis`] inside the form. [`submit`]
 //! rewrites the submitted fields as if the user had made the same edits on a freshly loaded page.
 
+mod notes;
 mod snapshot;
 
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use symbolon_core::state::View;
 
 pub(super) use self::snapshot::{EMPTY_LIST, FIELD, FieldKind, PREFILLED, Shown, Snapshot};
 use super::ApiError;
-use super::admin::conditional::{MAX_ATTEMPTS, conflict};
+use super::admin::conditional::MAX_ATTEMPTS;
 use super::middleware::read::FormFields;
 use super::pages::Pages;
 
@@ -25,7 +26,16 @@ use super::pages::Pages;
 #[template(path = "form-basis.html")]
 pub(super) struct Basis {
     shown: String,
-    conflicts: Vec<String>,
+    /// Each note with the name of its field, which is empty if the whole form is in conflict.
+    conflicts: Vec<(&'static str, String)>,
+    /// The error message if there are conflicts.
+    refusal: String,
+}
+
+impl Basis {
+    pub(super) fn has_conflicts(&self) -> bool {
+        !self.conflicts.is_empty()
+    }
 }
 
 /// One attempt to save a form.
@@ -46,8 +56,8 @@ impl Edit {
     where
         F: Future<Output = Result<T, ApiError>>,
     {
-        if !self.basis.conflicts.is_empty() {
-            return Err(conflict());
+        if self.basis.has_conflicts() {
+            return Err(ApiError::new(409, "conflict", self.basis.refusal.clone()));
         }
         let result = change(self.precondition.clone()).await;
         self.is_outdated.store(result.as_ref().is_err_and(|error| error.status == 412), Ordering::Relaxed);
@@ -74,7 +84,7 @@ pub(super) async fn submit<F: Future<Output: IntoResponse>>(
         let precondition = Precondition::unchanged(object.clone(), &view);
         let edit = Arc::new(Edit { view, form, basis, precondition, is_outdated: AtomicBool::new(false) });
         let mut response = save(edit.clone()).await.into_response();
-        if !edit.basis.conflicts.is_empty() && response.status() == StatusCode::BAD_REQUEST {
+        if edit.basis.has_conflicts() && response.status() == StatusCode::BAD_REQUEST {
             *response.status_mut() = StatusCode::CONFLICT;
         }
         attempts += 1;

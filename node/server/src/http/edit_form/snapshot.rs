@@ -7,10 +7,10 @@ use sha2::{Digest as _, Sha256};
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::state::{Client, View};
 
-use super::Basis;
+use super::{Basis, notes};
 use crate::http::ApiError;
 use crate::http::middleware::read::FormFields;
-use crate::i18n::Texts;
+use crate::i18n::{Texts, Words};
 
 /// The name of the hidden input.
 pub(in crate::http) const FIELD: &str = "shown_values";
@@ -19,8 +19,6 @@ pub(in crate::http) const EMPTY_LIST: &str = "[]";
 /// The value of a checkbox that is checked because of the stored value, and not by the user.
 pub(in crate::http) const PREFILLED: &str = "prefilled";
 const DIGEST_BYTES: usize = 12;
-const OUTDATED: &str =
-    "the object was deleted, replaced or changed after this page was loaded: check it before you continue";
 
 /// How a field is submitted and merged.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,6 +51,7 @@ struct Field {
     name: &'static str,
     kind: FieldKind,
     value: String,
+    label: Option<Words<'static>>,
 }
 
 /// What a submitted form showed: digests of each field and list item, so that large values are not sent twice.
@@ -157,7 +156,15 @@ impl Snapshot {
     }
 
     pub(in crate::http) fn field(mut self, name: &'static str, kind: FieldKind, value: &str) -> Snapshot {
-        self.fields.push(Field { name, kind, value: value.to_owned() });
+        self.fields.push(Field { name, kind, value: value.to_owned(), label: None });
+        self
+    }
+
+    /// Sets the label of the last field, for a form that is generated from a schema.
+    pub(in crate::http) fn labeled(mut self, label: Words<'_>) -> Snapshot {
+        if let Some(field) = self.fields.last_mut() {
+            field.label = Some(label.into_owned());
+        }
         self
     }
 
@@ -184,12 +191,12 @@ impl Snapshot {
     pub(in crate::http) fn basis(&self) -> Basis {
         let mut bytes = digest(&json!((!self.is_missing).then_some(&self.subject)));
         bytes.extend(self.assumptions.iter().flat_map(digest));
-        for Field { name, kind, value } in &self.fields {
+        for Field { name, kind, value, .. } in &self.fields {
             let items = kind.items(if self.omitted.contains(name) { "" } else { value });
             bytes.extend(digest(&json!([name, items])));
             bytes.extend(items.iter().filter(|_| kind.is_list()).flat_map(|item| digest(&json!([name, item]))));
         }
-        Basis { shown: URL_SAFE_NO_PAD.encode(bytes), conflicts: Vec::new() }
+        Basis { shown: URL_SAFE_NO_PAD.encode(bytes), ..Basis::default() }
     }
 
     /// The fields that have their stored value in this form.
@@ -202,9 +209,12 @@ impl Snapshot {
     pub(in crate::http) fn rebase(&self, form: &mut FormFields, text: &Texts) -> Result<Basis, ApiError> {
         let mut basis = self.basis();
         let Some(mut shown) = Shown::of(form)? else { return Ok(basis) };
+        // A confirmation page shows no notes, so its error gives the reason.
+        basis.refusal =
+            if self.fields.is_empty() { text.save_bar.outdated() } else { text.one_app.not_saved() }.plain();
         let was_shown = shown.position(&json!(self.subject)).is_some();
         if was_shown && self.is_missing || self.assumptions.iter().any(|fact| shown.position(fact).is_none()) {
-            basis.conflicts.push(text.say(OUTDATED).into_owned());
+            basis.conflicts.push(("", text.save_bar.outdated().plain()));
         }
         if self.is_missing {
             return Ok(basis);
@@ -226,7 +236,9 @@ impl Snapshot {
                     self.filters.contains(&field.name) && (typed.is_empty() || shown.had(field.name, &[""; 0]));
                 match field.merge(&shown, &typed, &stored).filter(|_| !is_confirmed && !toggles_filter) {
                     Some(merged) => field.write(form, &merged),
-                    None => basis.conflicts.push(text.save_bar.conflict(field.name, stored.join(", ")).plain()),
+                    None => basis
+                        .conflicts
+                        .push((field.name, notes::conflict(text, field.name, field.label.clone(), &stored))),
                 }
             }
         }

@@ -129,7 +129,7 @@ impl ProtocolForm {
                 Control::Text if input.name == "scope" => FieldKind::Words,
                 Control::Text | Control::Number | Control::Json => FieldKind::Text,
             };
-            all.field(input.name, kind, &input.value)
+            all.field(input.name, kind, &input.value).labeled(input.label.clone())
         })
     }
 

@@ -1,19 +1,22 @@
 //! Replaces the secret of an app. The new secret is shown with the app's settings, and only in response to a form.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::Request;
 use axum::response::Response;
 use hyper::StatusCode;
-use symbolon_core::admin::{Created, RotateSecret};
-use symbolon_core::state::Client;
+use symbolon_core::admin::{Created, Editable, RotateSecret};
+use symbolon_core::state::{Client, View};
 
 use super::settings::{Occasion, SettingsSource, none, saved, show, values_of};
 use super::start::segment;
 use super::{Console, Frame, Here};
 use crate::http::ApiError;
 use crate::http::console::routing::{Need, Routes, get};
-use crate::http::login::people::{not_now, render, tell};
-use crate::http::middleware::read::{self, Named, Wait};
+use crate::http::edit_form::{self, Basis, Edit, Snapshot};
+use crate::http::login::people::{again, not_now, render, tell};
+use crate::http::middleware::read::{self, Named};
 
 pub(super) fn routes() -> Routes {
     Routes::new().route("/ui/apps/{id}/secret", get(ask, Need::VIEW).post(replace, Need::CHANGE.fresh()))
@@ -23,16 +26,21 @@ pub(super) fn routes() -> Routes {
 #[template(path = "console/app-secret.html")]
 struct SecretPage<'a> {
     frame: Frame,
-    app: &'a str,
+    app: String,
     name: &'a str,
+    basis: Basis,
+    problem: String,
+}
+
+fn page<'a>(console: &Console, id: &str, client: &'a Client, problem: String) -> SecretPage<'a> {
+    let (frame, basis) = (console.frame(Here::Apps, ""), Snapshot::of_app(client).basis());
+    SecretPage { frame, app: segment(id).into_owned(), name: &client.name, basis, problem }
 }
 
 async fn ask(console: Console, Named(id): Named) -> Response {
     let view = console.view();
     match view.get::<Client>(&id) {
-        Some(client) if client.auth_method.has_secret() => {
-            render(&SecretPage { frame: console.frame(Here::Apps, ""), app: &segment(&id), name: &client.name })
-        }
+        Some(client) if client.auth_method.has_secret() => render(&page(&console, &id, client, String::new())),
         Some(client) => has_none(&console, (&id, client), StatusCode::OK),
         None => none(&console),
     }
@@ -53,22 +61,31 @@ fn has_none(console: &Console, (id, client): (&str, &Client), status: StatusCode
 
 async fn replace(console: Console, Named(id): Named, request: Request) -> Result<Response, ApiError> {
     let form = read::form(request.into_body()).await?;
-    let view = console.view();
-    if let Some(client) = view.get::<Client>(&id).filter(|client| !client.auth_method.has_secret()) {
-        return Ok(has_none(&console, (&id, client), StatusCode::BAD_REQUEST));
+    let snapshot = |view: &View| view.get(&id).map(Snapshot::of_app);
+    let save = |edit| save(&console, &id, edit);
+    Ok(edit_form::submit(&console.app, &form, Editable::App(id.clone()), snapshot, save).await)
+}
+
+async fn save(console: &Console, id: &str, edit: Arc<Edit>) -> Response {
+    let client = edit.view.get::<Client>(id);
+    if let Some(client) = client.filter(|client| !client.auth_method.has_secret()) {
+        return has_none(console, (id, client), StatusCode::BAD_REQUEST);
     }
-    let made = console.change(RotateSecret { id: id.clone() }, &Wait::chosen(form.get("wait"))).await;
+    let made = console.save(&edit, RotateSecret { id: id.to_owned() }).await;
     let (Created { secret, .. }, receipt) = match made {
         Ok(made) => made,
-        Err(error) if error.status == 404 => return Ok(none(&console)),
-        Err(error) => return Ok(not_now(&console.app, &error.message)),
+        Err(error) if error.status == 404 => return none(console),
+        Err(error) if edit.basis.has_conflicts() => {
+            return client.map_or_else(|| none(console), |client| again(&page(console, id, client, error.message)));
+        }
+        Err(error) => return not_now(&console.app, &error.message),
     };
     let view = console.view();
-    let Some(client) = view.get::<Client>(&id) else { return Ok(none(&console)) };
-    let mut values = values_of(&console.app, &id, client);
+    let Some(client) = view.get::<Client>(id) else { return none(console) };
+    let mut values = values_of(&console.app, id, client);
     values.extend(secret.map(|secret| ("secret".to_owned(), secret.to_string())));
     let notes = vec![console.app.text.app_secret.former()];
     let shown =
-        SettingsSource { id: &id, client, values, occasion: Occasion::NewSecret, notes, has_inherited_rule: false };
-    Ok(show(&console, &view, shown, &saved(&view, &receipt)))
+        SettingsSource { id, client, values, occasion: Occasion::NewSecret, notes, has_inherited_rule: false };
+    show(console, &view, shown, &saved(&view, &receipt))
 }

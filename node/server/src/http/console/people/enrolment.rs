@@ -45,6 +45,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Que
         return Err(nobody(user));
     }
     Ok(QuestionPage {
+        warning: None,
         basis: Snapshot::of_user(&view, user).basis(),
         frame: console.frame(Here::People, ""),
         headline: text.enrolment.create_link_for(called(&view, user)),

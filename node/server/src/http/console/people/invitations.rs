@@ -197,6 +197,7 @@ fn question<'a>(console: &'a Console, id: &str, problem: String) -> Result<Quest
     let description = &view.get::<UserInvitation>(id).ok_or_else(unknown)?.description;
     let (frame, text) = (console.frame(Here::People, ""), &console.app.text.invitations);
     Ok(QuestionPage {
+        warning: None,
         basis: Basis::default(),
         headline: text.revoke_title(if description.is_empty() { id } else { description }),
         points: vec![text.revoke_lead()],

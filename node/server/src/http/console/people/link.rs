@@ -104,6 +104,7 @@ fn question<'a>(console: &'a Console, user: &str, problem: String) -> Result<Que
         false => (text.link(name), text.link_lead()),
     };
     Ok(QuestionPage {
+        warning: None,
         basis: Snapshot::of_user(&view, user).basis(),
         frame: console.frame(Here::People, ""),
         headline,

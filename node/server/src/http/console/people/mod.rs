@@ -92,6 +92,17 @@ fn resets<'a>(console: &'a Console, view: &View, name: &str) -> Vec<(String, Wor
     password.into_iter().chain(exposure.factors.then(|| (at("factors"), text.reset_factors()))).collect()
 }
 
+/// The warning about a user's exposed credentials, with a remedy for each kind that they have.
+fn exposure_warning(console: &Console, view: &View, name: &str) -> Words<'static> {
+    let text = &console.app.text.person;
+    let accounts = view.exposure(name).filter(|it| !it.accounts.is_empty()).map(|_| text.exposed_accounts());
+    let mut lines = Vec::from_iter([text.exposed()].into_iter().chain(accounts));
+    for (page, label) in resets(console, view, name) {
+        lines.push(Words::link(&page, &label.plain()));
+    }
+    Words::joined(lines, "<br>")
+}
+
 /// Encodes a text for the path or the query string of a URL.
 pub(super) fn in_address(text: &str) -> String {
     let Ok(encoded) = urlencode_strict(text);

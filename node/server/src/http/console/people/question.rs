@@ -11,7 +11,7 @@ use symbolon_core::state::View;
 use super::super::Console;
 use super::super::frame::Here;
 use super::super::question::QuestionPage;
-use super::{below, called, nobody, page_of, resets};
+use super::{below, called, exposure_warning, nobody, page_of};
 use crate::http::admin::Admin;
 use crate::http::edit_form::{self, Edit, Snapshot};
 use crate::http::login::people::{again, render};
@@ -125,10 +125,6 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
     if matches!(act, Act::Disable | Act::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
     }
-    if act.accepts_exposure(&view, user) {
-        let links = resets(console, &view, user).into_iter().map(|(page, label)| Words::link(&page, &label.plain()));
-        points.insert(0, Words::joined([console.app.text.person.exposed()].into_iter().chain(links), "<br>"));
-    }
     if act.shuts_out() && is_last_administrator(console, &view, user) {
         points.insert(0, console.app.text.person_questions.last_administrator());
     }
@@ -138,6 +134,7 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
         basis: act.snapshot(&view, user).basis(),
         frame: console.frame(Here::People, ""),
         headline,
+        warning: act.accepts_exposure(&view, user).then(|| exposure_warning(console, &view, user)),
         points,
         last,
         button,
@@ -186,6 +183,9 @@ async fn save(console: &Console, name: &str, act: Act, edit: Arc<Edit>) -> Resul
     Ok(match done {
         Ok(((), receipt)) if act == Act::Delete => console.done("/ui/people", "deleted", &receipt),
         Ok(((), receipt)) => console.done(&page_of(name), "saved", &receipt),
+        Err(_) if edit.basis.has_conflicts() && act.accepts_exposure(&edit.view, name) => {
+            again(&page(console, name, act, console.app.text.person.newly_exposed().plain())?)
+        }
         Err(error) => again(&page(console, name, act, error.message)?),
     })
 }

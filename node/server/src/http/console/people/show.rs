@@ -14,7 +14,9 @@ use super::super::apps::UsableApps;
 use super::super::claims::{self, ClaimList};
 use super::super::frame::{Frame, Here};
 use super::list::PROPOSED_GROUPS;
-use super::{below, called, help, is_in_directory, nobody, page_of, question_of, resets, ways_in, why};
+use super::{
+    below, called, exposure_warning, help, is_in_directory, nobody, page_of, question_of, resets, ways_in, why,
+};
 use crate::http::account::app_passwords::{self, ShownAppPassword};
 use crate::http::account::{ShownApp, ShownSession, apps, shown_session};
 use crate::http::edit_form::{self, Edit, Snapshot};
@@ -46,7 +48,7 @@ struct PersonPage<'a> {
     is_in_directory: bool,
     has_factors: bool,
     /// Whether a lesser role could have chosen a credential that no administrator has accepted.
-    is_exposed: bool,
+    exposure_warning: Option<Words<'a>>,
     has_withheld_role: bool,
     resets: Vec<(String, Words<'a>)>,
     last_sign_in: Option<Words<'a>>,
@@ -100,7 +102,9 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         ways_in: ways_in(console, view, login_name),
         is_in_directory: is_in_directory(view, login_name),
         has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
-        is_exposed: view.withholds_role(login_name, view.admin_group()),
+        exposure_warning: view
+            .withholds_role(login_name, view.admin_group())
+            .then(|| exposure_warning(console, view, login_name)),
         has_withheld_role: view.has_withheld_role(login_name),
         resets: resets(console, view, login_name),
         last_sign_in: view.last_sign_in(login_name).map(|at| frame.time(at)),

@@ -72,7 +72,7 @@ fn unread(console: &Console, area: Area, error: ApiError) -> Response {
     }
     let Ok(section) = stored(console, &console.view(), &form) else { return error.into_response() };
     let (mut draft, problem) = (Draft::of(section.values.clone()), Logo::too_large(MAX_SITE_LOGO_BYTES));
-    draft.basis = page::snapshot(&form, &section).basis();
+    draft.basis = page::snapshot(&console.app.text, &form, &section).basis();
     draft.problems.insert("logo".to_owned(), console.app.text.say(&problem).into_owned());
     (StatusCode::PAYLOAD_TOO_LARGE, page::render(console, &form, &section, &draft, Outcome::Refused, ""))
         .into_response()
@@ -85,7 +85,7 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
     let section = stored(&console, &console.view(), &form)?;
     let mut draft = Draft::of(section.values.clone());
     // The values of a preset count as the user's edits.
-    draft.basis = page::snapshot(&form, &section).basis();
+    draft.basis = page::snapshot(&console.app.text, &form, &section).basis();
     if let Some(Ok(values)) = form.preset.map(|preset| presets::values(preset, &query)) {
         draft.values.extend(values);
     }
@@ -96,7 +96,7 @@ async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Optio
     let object = form.section_name().map_or(Editable::Policies, Editable::Section);
     let snapshot = |view: &View| {
         let section = stored(console, view, form).ok().filter(|section| section.source != "file")?;
-        Some(page::snapshot(form, &section).confirming(secret_destinations(form, fields)))
+        Some(page::snapshot(&console.app.text, form, &section).confirming(secret_destinations(form, fields)))
     };
     let respond = |edit| respond(console, form, file.clone(), edit);
     Ok(edit_form::submit(&console.app, fields, object, snapshot, respond).await)
@@ -157,7 +157,7 @@ async fn save(
     let mut body = SettingsBody { values: draft.changes(), same_users: draft.same_users == Some(true) };
     if edit.form.get(edit_form::FIELD).is_some() {
         // A control cannot represent every value: an empty list, for example, would be saved as the default.
-        let unchanged = page::snapshot(form, section).unchanged(&edit.form);
+        let unchanged = page::snapshot(&console.app.text, form, section).unchanged(&edit.form);
         body.values.retain(|key, _| !unchanged.contains(&key.as_str()));
     }
     let (name, wait) = (form.section(), Wait::default().or_a_moment());

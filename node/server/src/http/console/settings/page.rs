@@ -140,7 +140,7 @@ fn shown(value: &Value) -> String {
 }
 
 /// The stored values of a form's fields. Secrets and images are sent only when they are changed.
-pub(super) fn snapshot(form: &Form, section: &SettingsSection) -> Snapshot {
+pub(super) fn snapshot(text: &Texts, form: &Form, section: &SettingsSection) -> Snapshot {
     form.specs().iter().fold(Snapshot::default().filtering(["allowed_groups"]), |all, spec| {
         let kind = match spec.control {
             Control::Secret | Control::Image => return all,
@@ -148,7 +148,8 @@ pub(super) fn snapshot(form: &Form, section: &SettingsSection) -> Snapshot {
             Control::Lines => FieldKind::Lines,
             Control::Text | Control::Number | Control::Select(_) | Control::Pem => FieldKind::Text,
         };
-        all.field(spec.key, kind, &shown(section.values.get(spec.key).unwrap_or(&spec.default)))
+        let [label, _] = labels::field(text, form.area, spec.key);
+        all.field(spec.key, kind, &shown(section.values.get(spec.key).unwrap_or(&spec.default))).labeled(label)
     })
 }
 

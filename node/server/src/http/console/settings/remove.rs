@@ -53,6 +53,7 @@ fn question<'a>(console: &'a Console, form: &Form, problem: String) -> QuestionP
     };
     let back = frame.at(&form.action());
     QuestionPage {
+        warning: None,
         basis: Basis::default(),
         frame,
         headline,
