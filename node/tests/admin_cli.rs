@@ -122,6 +122,8 @@ fn fields_are_applied_or_refused_by_name() {
     }
     assert!(!node.runs(&words("app show plain"), "").status.success(), "a refused app is not registered");
     assert!(run("app set notes for-=staff")["for"].is_null(), "an app without a rule stays open");
+    let warning = node.runs(&words("app set notes for-=staff"), "").stderr;
+    assert!(String::from_utf8_lossy(&warning).contains("for-= has no effect"));
     run("user add Tom username=tom password=secret");
     assert_eq!(node.tells(&words("user set tom --password"), "secret\n")["changed"], false);
 

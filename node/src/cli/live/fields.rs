@@ -235,6 +235,17 @@ impl Fields {
     /// The list after this change. `None` if a value is taken from an unset list, which must stay unset: an empty `for`
     /// would deny all users.
     fn changed(name: &str, list: &Value, how: How, values: &[Value]) -> Option<Value> {
+        let is_unrestricted = match name {
+            FOR | "mcp_clients" | "token_groups" => list.is_null(),
+            "allowed_groups" => values_of(list).is_empty(),
+            _ => false,
+        };
+        if how == How::Take && is_unrestricted {
+            eprintln!(
+                "symbolon: warning: {name}-= has no effect, because {name} is not set and allows everything; to \
+                 restrict it, list the allowed values with {name}=…"
+            );
+        }
         if how == How::Take && list.is_null() {
             return None;
         }
