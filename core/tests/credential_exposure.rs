@@ -110,6 +110,19 @@ fn heal(cluster: &mut Cluster) {
 }
 
 #[test]
+fn rename_by_a_restricted_token_withholds_a_later_role() {
+    for grants in [&[][..], &[TokenGrant::Administrators]] {
+        let mut cluster = cluster();
+        let token = token(&mut cluster, grants);
+        cluster.ask(0, OnBehalfOf(token, RenameUser { user: "eva".into(), name: "boss".into() })).unwrap().unwrap();
+        promote_by_apply(&mut cluster);
+        assert_eq!(is_admin(&cluster), !grants.is_empty());
+        reset(&mut cluster, Actor::Operator, None);
+        assert!(is_admin(&cluster));
+    }
+}
+
+#[test]
 fn mapping_removes_a_help_desk_password_and_its_sessions_even_after_a_partition() {
     for is_partitioned in [false, true] {
         let mut cluster = cluster();

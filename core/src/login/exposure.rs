@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use crate::ask::{Actor, Change, Revocation};
 use crate::fault::Invalid;
 use crate::state::{
-    Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Membership, Passkey, Permission, Profile,
-    SectionName, StoredSection, Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
+    Alias, Authenticator, CellId, Credential, Exposure, ImportedPassword, Member, Membership, Namespace, Passkey,
+    Permission, Profile, SectionName, StoredSection, Sub, TokenGrant, TotpKey, UpstreamIdentity, Value, View,
 };
 
 /// Who controls how a credential is set.
@@ -63,6 +63,9 @@ impl Channel {
             changes.retain(|change| change.cell().is_none_or(|cell| cell.collection != Exposure::COLLECTION));
         }
         let mut edits = Vec::from_iter(changes.iter().filter_map(|change| Edit::of(state, change)));
+        if self == Channel::Lesser {
+            edits.extend(changes.iter().filter_map(|change| Edit::of_rename(state, change)).flatten());
+        }
         if self == Channel::Session {
             // A request that writes the record has already been recorded under its actual channel.
             edits.retain(|(user, _)| {
@@ -128,6 +131,17 @@ impl Edit {
             }
             _ => None,
         }
+    }
+
+    /// Roles are granted by name, so giving a name to an existing user chooses all the credentials behind that name.
+    fn of_rename(state: &View, change: &Change) -> Option<Vec<(String, Edit)>> {
+        let Change::Put(CellId { collection: Alias::COLLECTION, id }, value) = change else { return None };
+        let (user, _) = Namespace::Users.parse(id)?;
+        value.read::<Alias>().filter(|alias| alias.name != user)?;
+        let address = state.user(user)?.profile.email.clone().map(Edit::Address);
+        let accounts = state.listed_accounts(user).into_iter().map(Edit::Link);
+        let edits = [Edit::Password, Edit::Factor].into_iter().chain(address).chain(accounts);
+        Some(edits.map(|edit| (user.to_owned(), edit)).collect())
     }
 
     fn expose(self, record: &mut Exposure) {

@@ -130,6 +130,7 @@ async fn rename(cx: &Client) -> Outcome {
     admin
         .request()
         .sets(is_edited(user), true)
+        .chooses_password(user)
         .send(admin.change(RenameUser { user: user.into(), name: name.into() }, route))
         .await
 }
