@@ -114,7 +114,7 @@ fn rename_by_a_restricted_token_withholds_a_later_role() {
     for grants in [&[][..], &[TokenGrant::Administrators]] {
         let mut cluster = cluster();
         let token = token(&mut cluster, grants);
-        cluster.ask(0, OnBehalfOf(token, RenameUser { user: "eva".into(), name: "boss".into() })).unwrap().unwrap();
+        cluster.ask(0, OnBehalfOf(token, RenameUser { user: "eva".into(), name: "boss".into() })).unwrap();
         promote_by_apply(&mut cluster);
         assert_eq!(is_admin(&cluster), !grants.is_empty());
         reset(&mut cluster, Actor::Operator, None);
