@@ -372,17 +372,19 @@ fn rival_keys_suspend_an_app_until_a_version_is_chosen() {
 #[test]
 fn merge_never_lifts_the_scope_limit_of_an_mcp_server() {
     let mut cluster = Cluster::of(3);
-    let servers = |scopes: [&str; 2]| {
+    let servers = |scopes: [&str; 4]| {
         let server = |scope| json!({ "client_name": "Tools", "mcp_resource": "https://mcp.example", "scope": scope });
-        Write([0, 1].map(|id| put(id, &parse::<Client>(&server(scopes[id])))).into())
+        Write([0, 1, 2, 3].map(|id| put(id, &parse::<Client>(&server(scopes[id])))).into())
     };
-    cluster.ask(0, servers(["r w", "r w"]));
+    cluster.ask(0, servers(["r w"; 4]));
     isolate(&mut cluster, true);
-    cluster.ask(0, servers(["r", "r"]));
-    cluster.ask(1, servers(["w", ""]));
+    cluster.ask(0, servers(["r"; 4]));
+    cluster.ask(1, servers(["w", "", "w", "w"]));
+    cluster.run_ms(100);
+    cluster.ask(2, servers(["r w", "r w", "", "r w x"]));
     isolate(&mut cluster, false);
     let suspended = view(&cluster, 2).conflicts().filter(|it| it.is_suspended).map(|it| it.cell.id.to_string());
-    assert_eq!(Vec::from_iter(suspended), ["0"]);
+    assert_eq!(Vec::from_iter(suspended), ["0", "2", "3"]);
     assert_eq!(json!(view(&cluster, 2).get::<Client>("1").unwrap().scopes), json!(["r"]));
 }
 

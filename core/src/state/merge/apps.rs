@@ -23,8 +23,18 @@ impl Merger<'_> {
     }
 }
 
-fn allows_every_scope(app: &Client) -> bool {
-    app.mcp_resource.is_some() && app.scopes.is_empty()
+/// An MCP server without scopes allows all of them.
+fn merge_scopes(ours: &mut Client, theirs: &Client, merger: &mut Merger<'_>) {
+    let is_unlimited = |app: &Client| app.mcp_resource.is_some() && app.scopes.is_empty();
+    if is_unlimited(ours) || is_unlimited(theirs) {
+        return merger.ranked("scope", &mut ours.scopes, &theirs.scopes, |scopes| !scopes.is_empty());
+    }
+    merger.grants("scope", &mut ours.scopes, &theirs.scopes);
+    // This cannot wait for the final check, because the merge with a third version would read the list as unlimited.
+    if is_unlimited(ours) {
+        merger.has_rivals = true;
+        merger.conflicts.insert("scope".to_owned());
+    }
 }
 
 impl Editable for Client {
@@ -60,17 +70,13 @@ impl Editable for Client {
                 contacts, application_type, recipe, upstream_url, protect, ldap, backchannel_logout_uri;
             => except created, creation, scopes, saml_acs_urls, saml_acs_indexes
         }
-        match allows_every_scope(self) || allows_every_scope(theirs) {
-            true => merger.ranked("scope", &mut self.scopes, &theirs.scopes, |scopes| !scopes.is_empty()),
-            false => merger.grants("scope", &mut self.scopes, &theirs.scopes),
-        }
+        merge_scopes(self, theirs, merger);
         merge_acs(self, theirs, merger);
     }
 
     fn is_safe(&self, sources: &[&Client]) -> bool {
         let is_new = |test: &dyn Fn(&Client) -> bool| test(self) && !sources.iter().any(|source| test(source));
-        let hazards: [fn(&Client) -> bool; 8] = [
-            allows_every_scope,
+        let hazards: [fn(&Client) -> bool; 7] = [
             |app| !app.needs_pkce(),
             // An empty audience stands for the issuer, and an empty list of URLs is invalid.
             |app| app.audience.is_empty(),
