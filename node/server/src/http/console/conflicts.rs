@@ -56,7 +56,8 @@ struct Choice {
 fn lines(value: &Value) -> Vec<String> {
     match value {
         Value::Null => Vec::new(),
-        Value::Array(items) => items.iter().flat_map(lines).collect(),
+        // An empty list can mean the opposite of an absent one.
+        Value::Array(items) if !items.is_empty() => items.iter().flat_map(lines).collect(),
         Value::String(text) => vec![text.clone()],
         other => vec![other.to_string()],
     }
