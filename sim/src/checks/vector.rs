@@ -68,7 +68,8 @@ impl Check for Vector {
         }
         if held.revoked.len() != view.entries.len() {
             // A build may drop entries of kinds that it does not support, so only supported kinds have to stay.
-            let known = EntryKind::known(&view.config);
+            // A device's user code revokes nothing, and is not restored after a fast clock has purged it.
+            let known = EntryKind::known(&view.config) & !EntryKind::USER_CODE.bit();
             let known = view.entries.iter().filter(|(_, id, _)| id.kind.bit() & known != 0);
             held.revoked = known.map(|(expiry, id, _)| (expiry, *id)).collect();
         }

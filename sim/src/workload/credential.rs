@@ -23,6 +23,8 @@ pub(super) enum Condition {
     Fact(String),
     /// The fact was last set at most this many seconds ago. Within the range, either answer is right.
     Recent(String, Range<u64>),
+    /// True if the node has the effects of this event, and unknown otherwise.
+    Received(usize),
     Not(Box<Condition>),
     Both(Box<[Condition; 2]>),
 }

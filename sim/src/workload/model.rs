@@ -430,6 +430,7 @@ impl Model {
             |event: usize| self.events[event].status == Status::Applied && get(&at.received, event) == Received::Yes;
         match condition {
             Condition::Constant(value) => *value,
+            Condition::Received(event) => is_certain(*event).then_some(true),
             Condition::Not(inner) => self.evaluate(inner, at).map(|value| !value),
             Condition::Both(parts) => match [0, 1].map(|part| self.evaluate(&parts[part], at)) {
                 [Some(false), _] | [_, Some(false)] => Some(false),
@@ -460,7 +461,7 @@ impl Model {
     pub fn explain(&self, condition: &Condition, at: &Standpoint) -> Vec<String> {
         let value = self.evaluate(condition, at);
         match condition {
-            Condition::Constant(_) => Vec::new(),
+            Condition::Constant(_) | Condition::Received(_) => Vec::new(),
             Condition::Not(inner) => self.explain(inner, at),
             Condition::Both(parts) => {
                 let decisive = parts.iter().filter(|part| self.evaluate(part, at) == value);

@@ -131,6 +131,11 @@ pub(super) fn may_use(user: &str, app: &str, is_mfa: bool) -> Condition {
 }
 
 impl Credential {
+    /// A node that has not received the factor of this session counts it as a sign-in with one factor.
+    pub(super) fn has_known_factors(&self) -> Condition {
+        Condition::Received(self.event) | (!self.is_mfa()).into()
+    }
+
     /// Whether a limited caller learns the credentials of this user that it obtains with this one.
     pub(super) fn exposes(&self, user: &str) -> bool {
         self.is_limited || self.user == DESK && user != DESK

@@ -177,16 +177,22 @@ impl HttpNode {
 
     /// Sends a request without adding cookies, and checks the response.
     async fn send(&self, request: HttpRequest) -> Result<Page> {
+        self.send_with(|| request.clone()).await
+    }
+
+    /// Builds the request again for each attempt, because client assertions and DPoP proofs are single-use.
+    async fn send_with(&self, request: impl Fn() -> HttpRequest) -> Result<Page> {
         self.send_to_peer().await;
         let retries = if self.gateway.links() == PeerLinks::Cut { 0 } else { RETRIES };
         for _ in 0..=retries {
-            let page = self.record(self.exchange(&request).await)?;
+            let page = self.record(self.exchange(&request()).await)?;
             if page.status != 503 {
                 return Ok(page);
             }
             self.gateway.sleep(RETRY_MS).await;
         }
-        Err(Unavailable(format!("{} {}", request.method, request.path)).into())
+        let HttpRequest { method, path, .. } = request();
+        Err(Unavailable(format!("{method} {path}")).into())
     }
 
     async fn exchange(&self, request: &HttpRequest) -> Result<Page> {

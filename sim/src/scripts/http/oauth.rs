@@ -22,10 +22,13 @@ pub(super) fn bearing(request: HttpRequest, token: &str) -> HttpRequest {
 impl HttpNode {
     pub(in crate::scripts) async fn post_as_app(&self, path: &str, request: &Request) -> Result<Page> {
         let probe = self.probe();
-        let mut call = post_encoded(path, request.body(&probe.unique()));
-        call.authorization = request.authorization.clone();
-        call.headers.extend(request.signed_proof(&probe.unique()).map(|proof| ("dpop", proof)));
-        let page = self.send(call).await?;
+        let call = || {
+            let mut call = post_encoded(path, request.body(&probe.unique()));
+            call.authorization = request.authorization.clone();
+            call.headers.extend(request.signed_proof(&probe.unique()).map(|proof| ("dpop", proof)));
+            call
+        };
+        let page = self.send_with(call).await?;
         let is_unchallenged = page.status == 401 && page.header("www-authenticate").is_empty();
         ensure!(
             request.authorization.is_none() || !is_unchallenged,

@@ -33,6 +33,7 @@ async fn create(cx: &Client) -> Outcome {
     let (name, days) = (format!("device {}", cx.serial()), cx.once_in(4).then_some(30));
     // Creating the password requires a sign-in, whose record a node may not have received.
     let is_new = Condition::Recent(format!("the password for {name} is new"), 0..30 * DAY_S);
+    let has_known_factors = Condition::Constant(cx.expects(session.has_known_factors()));
     let send = async {
         if cx.is_http() {
             let days = days.map(|days| days.to_string()).unwrap_or_default();
@@ -47,7 +48,7 @@ async fn create(cx: &Client) -> Outcome {
         cx.with(&session).needs(exists(app) & is_assigned(user, app)).sets(is_new.clone(), true).send(send).await?;
     let password =
         APP_PASSWORD.of(user, secret).with(id).for_app(app, session.is_mfa()).ends_with([app_passwords(user)]);
-    let password = password.needs(if user == GUEST {
+    let password = password.needs(has_known_factors | may_use(user, app, false)).needs(if user == GUEST {
         providers::has_recent_sign_in() | (is_new | !suspends_app_passwords()) & UNKNOWN
     } else {
         true.into()

@@ -94,6 +94,7 @@ impl Grant {
     fn credential(&self, of: &'static CredentialType, secret: &str) -> Credential {
         let (user, is_mfa) = (self.session.user, self.session.is_mfa());
         let mut credential = of.of(user, secret).ends_with([self.scope.clone()]).with(self.clone());
+        credential = credential.needs(self.session.has_known_factors() | may_use(user, self.app, false));
         if self.app == AGENT {
             // Without the MCP server, its URL is an ordinary audience.
             let server = !exists(TOOLS) & UNKNOWN | may_use(user, TOOLS, is_mfa);

@@ -69,7 +69,7 @@ pub(super) enum Progress {
 }
 
 impl Credential {
-    pub(super) fn is_mfa(&self) -> bool {
+    pub(in crate::workload) fn is_mfa(&self) -> bool {
         *self.details()
     }
 

@@ -75,6 +75,7 @@ async fn open(cx: &Client) -> Outcome {
     let session = cx.session_of(cx.user).await?;
     let request = cx.with(&session).needs(exists(PORTAL) & may_use(cx.user, PORTAL, session.is_mfa()));
     let cookie = SITE_COOKIE.of(cx.user, request.send(sign_in(cx, &session)).await?);
+    let cookie = cookie.needs(session.has_known_factors() | may_use(cx.user, PORTAL, false));
     let cookie = cx.issue(cookie.for_app(PORTAL, session.is_mfa()).during(&session).with(session.scope()));
     cx.present(&cookie).await
 }
