@@ -59,6 +59,8 @@ struct Shared {
 pub(super) struct Errands {
     browsers: Rc<RefCell<Browsers>>,
     running: Vec<RunningErrand>,
+    /// When the gossip rounds that were lost in a script's partition will have been retried.
+    recovered_ms: u64,
 }
 
 struct RunningErrand {
@@ -182,7 +184,13 @@ impl TurmoilWorld {
             Verb::Errand(errand) => {
                 let transport =
                     scripts::Transport::over_http(gateway.clone(), node, self.errands.browsers.clone(), &errand);
-                Box::pin(scripts::run(transport, errand, self.run.names.ledger.clone()))
+                let script = Box::pin(scripts::run(transport, errand, self.run.names.ledger.clone()));
+                // Scripts expect lookups and quorums to succeed.
+                let (gateway, delay_ms) = (gateway.clone(), self.errands.recovered_ms.saturating_sub(self.at_ms));
+                Box::pin(async move {
+                    gateway.sleep(delay_ms).await;
+                    script.await
+                })
             }
             _ => return false,
         };
@@ -236,7 +244,11 @@ impl TurmoilWorld {
         match applied {
             PeerLinks::Open => {}
             PeerLinks::Delayed => self.unclog(&links),
-            PeerLinks::Cut => self.mend(&links, cut),
+            PeerLinks::Cut => {
+                let gossip = self.run.plan.gossip.config();
+                self.errands.recovered_ms = self.at_ms + (gossip.round_timeout + gossip.interval).as_millis() as u64;
+                self.mend(&links, cut);
+            }
         }
         match wanted {
             PeerLinks::Open => {}
