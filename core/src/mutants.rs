@@ -106,6 +106,7 @@ pub enum Mutant {
     PresumedIsSaid,
     PresumedIsNotAsked,
     OvertakenReplyCounts,
+    ContestedRedemptionOmitted,
     SentCountsAsHeld,
     OlderRecordWins,
     VersionsUntold,

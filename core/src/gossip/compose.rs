@@ -224,6 +224,12 @@ impl Peer {
         let mut bytes: usize = items.iter().map(|(_, name, value)| name.size(value)).sum();
         let mut arrivals: Vec<Arrival> =
             items.iter().map(|(expiry, name, value)| arrival(*expiry, name, value)).collect();
+        // An earlier reply with these entries may have been lost, and the peer must not reach a quorum without them.
+        let mut contested = std::mem::take(&mut self.known.contested);
+        contested
+            .retain(|id| items.iter().all(|item| item.1 != *id) && !mutants::on(Mutant::ContestedRedemptionOmitted));
+        let contested = contested.iter().filter_map(|id| Some(arrival(entries.expiry(id)?, id, entries.get(id)?)));
+        arrivals.extend(contested.take(MAX_ARRIVALS_PER_FRAME - items.len()));
         while let Some((span, after)) = self.known.owed_epochs.pop_front() {
             let owed = entries.epoch_items(span);
             let mut owed =

@@ -57,6 +57,8 @@ pub(super) struct Knowledge {
     pub reconciled: Option<(Digest, Digest)>,
     /// True if the peer's last message was full of entries of the expiring sets, so that more may follow.
     pub has_more_arrivals: bool,
+    /// The redemptions in the peer's last message for which this node has another value.
+    pub contested: BTreeSet<EntryId>,
     /// Epochs whose expiring entries the peer still needs, each with the last entry that was sent.
     pub owed_epochs: VecDeque<(Span, Option<(Wall, EntryId)>)>,
 }

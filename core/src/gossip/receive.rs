@@ -8,7 +8,7 @@ use super::peer::{Flight, Peer, REMEMBERED_VECTORS};
 use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, Span, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryKind, View};
+use crate::state::{EntryId, EntryKind, View};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{Arrival, Message, RawRecord};
 
@@ -62,6 +62,8 @@ pub struct Comparison {
     purge_mark: Wall,
     /// The sender's digests by epoch, if it sent them.
     epochs: Option<Vec<(Span, Digest)>>,
+    /// The redemptions of codes in a request. The reply counts toward their quorum.
+    redemptions: Vec<Arrival>,
 }
 
 impl Peer {
@@ -114,7 +116,9 @@ impl Peer {
         if !ahead && self.known.staging.as_ref().is_some_and(|staging| staging.number <= message.number) {
             self.unstage(); // The sender has abandoned the staged delta.
         }
+        let is_redemption = |arrival: &&Arrival| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
         let after = Comparison {
+            redemptions: message.arrivals.iter().filter(is_redemption).cloned().collect(),
             records: message.record_digest,
             has_part: ahead || is_outdated,
             is_outdated,
@@ -134,6 +138,9 @@ impl Peer {
     pub fn compare(&mut self, local: &Local<'_>, comparison: &Comparison) -> bool {
         let view = local.view;
         self.known.records_differ = self.known.record_digest.is_some_and(|theirs| theirs != local.record_digest);
+        let redemptions = comparison.redemptions.iter().map(|it| (EntryId::new(it.kind, it.id), &it.value));
+        let contested = redemptions.filter(|(id, value)| view.entries.get(id) != Some(*value));
+        self.known.contested = contested.map(|(id, _)| id).collect();
         let had_agreed = self.has_agreed;
         let has_entries =
             self.compare_expiring(local, comparison) || mutants::on(Mutant::ConfirmedWithoutRevocations);

@@ -548,6 +548,13 @@ const GENERAL: &[CatalogueEntry] = &[
     .does("The record of a previous incarnation is dropped, although it retires a key that the node is using again.")
     .breaks("guarantee: a restore never reactivates a retired key"),
     bug(
+        "contested-redemption-omitted",
+        Core(ContestedRedemptionOmitted),
+        ByPlan(plan!("regressions/late-request-hides-a-redemption")),
+    )
+    .does("A reply omits a conflicting redemption that an earlier, lost reply contained.")
+    .breaks("guarantee: a code without PKCE is redeemed at most once"),
+    bug(
         "overtaken-reply-counts",
         Core(OvertakenReplyCounts),
         ByPlan(plan!("regressions/overtaken-by-a-later-message")),
