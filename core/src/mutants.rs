@@ -106,6 +106,7 @@ pub enum Mutant {
     PresumedIsSaid,
     PresumedIsNotAsked,
     OvertakenReplyCounts,
+    CellsOvertakeRevocations,
     ContestedRedemptionOmitted,
     SentCountsAsHeld,
     OlderRecordWins,

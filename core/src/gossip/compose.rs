@@ -55,6 +55,16 @@ pub struct Sent {
 }
 
 impl Peer {
+    /// The next request. Cells must not overtake the revocations that precede them, so a request with cells repeats the
+    /// entries whose delivery is only presumed.
+    pub(crate) fn compose_request(&mut self, local: &Local<'_>) -> (Message, Sent) {
+        let lacks_cells = self.vector().is_some_and(|theirs| !theirs.covers(local.view.cells.vector()));
+        if lacks_cells && !mutants::on(Mutant::CellsOvertakeRevocations) {
+            self.known.arrivals = self.known.arrivals_held;
+        }
+        self.compose(local)
+    }
+
     /// The next message to this peer, and what the peer will hold once the message has arrived.
     pub fn compose(&mut self, local: &Local<'_>) -> (Message, Sent) {
         self.refresh_outgoing(local);

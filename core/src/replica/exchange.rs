@@ -321,7 +321,9 @@ impl Replica {
         }
         let half = match self.recovery.is_verifying_members() {
             true => Some((self.membership_message(None), Sent::default())),
-            false => self.with_local(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose(local))),
+            false => {
+                self.with_local(|replica, local| Some(replica.gossip.peers.get_mut(&node)?.compose_request(local)))
+            }
         };
         let Some((message, carries)) = half else {
             return;

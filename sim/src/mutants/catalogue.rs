@@ -555,6 +555,13 @@ const GENERAL: &[CatalogueEntry] = &[
     .does("A reply omits a conflicting redemption that an earlier, lost reply contained.")
     .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug(
+        "cells-overtake-revocations",
+        Core(CellsOvertakeRevocations),
+        ByPlan(plan!("regressions/new-app-overtakes-its-cutoff")),
+    )
+    .does("A request with cells omits the revocations that a lost reply contained.")
+    .breaks("guarantee: a node that has received a revocation never accepts that credential again"),
+    bug(
         "overtaken-reply-counts",
         Core(OvertakenReplyCounts),
         ByPlan(plan!("regressions/overtaken-by-a-later-message")),
