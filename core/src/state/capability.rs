@@ -72,6 +72,9 @@ impl Capability {
     /// The node announces its role groups, and applies the cluster's.
     pub const ROLE_GROUPS: Capability = Capability(26);
 
+    /// The node exchanges replicated audit entries.
+    pub const AUDIT_LOG: Capability = Capability(27);
+
     /// All capabilities of this build.
     pub const ALL: &[Capability] = &[
         Self::RECOVERY_MARK,
@@ -95,6 +98,7 @@ impl Capability {
         Self::IMPORTED_IDENTITIES,
         Self::KEYCLOAK,
         Self::ROLE_GROUPS,
+        Self::AUDIT_LOG,
     ];
 }
 

@@ -11,6 +11,9 @@ use crate::time::Wall;
 /// The most changed collection members that one line of the audit trail names.
 pub const MAX_ENTRIES: usize = 32;
 
+/// The largest replicated entry, in bytes. It must fit into a gossip message on the slowest supported link.
+pub const MAX_ENTRY_BYTES: usize = 16 << 10;
+
 /// One line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditEntry {
@@ -43,6 +46,24 @@ pub struct AuditEntry {
     /// More about what was done, such as `{"for": ["staff"]}` for the new rule of an app, or `{"user": "ada"}` for the person of a token.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub details: Map<String, Value>,
+    /// The unique ID of a replicated entry: 32 hexadecimal digits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry_id: Option<String>,
+    /// The ID of the node that wrote a replicated entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<String>,
+    /// The name of that node at the time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin_name: Option<String>,
+    /// The client's IP address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
+    /// The subject identifiers of the users whom the entry is by or about.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subs: Vec<String>,
+    /// The original and current names of those users.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<String>,
 }
 
 impl AuditEntry {

@@ -5,6 +5,7 @@
 //! room: a reader skips keys that it does not know. Wire types are not state types; this module decides nothing.
 
 pub mod audit;
+pub mod audit_copy;
 mod cell;
 pub mod claim;
 pub mod former;

@@ -221,7 +221,8 @@ pub(super) fn prepare(path: &Path, connection: &Connection) -> Result<(), StoreE
     }
     connection.execute_batch(trail::TABLE).map_err(sqlite)?;
     // Booting does not read this table, but with a damaged column name every write would fail.
-    connection.prepare("SELECT id, at_ms, line FROM audit").map(drop).map_err(sqlite)
+    connection.prepare("SELECT id, at_ms, line FROM audit").map_err(sqlite)?;
+    trail::extend_table(connection).map_err(sqlite)
 }
 
 /// Rows in each batch that the reading thread hands over.

@@ -2,6 +2,7 @@
 
 use rusqlite::Connection;
 use symbolon_core::wire::audit;
+use symbolon_core::wire::audit_copy::AuditKey;
 
 use super::trail_index::{BLOCK_LINES, TrailIndex};
 use super::trail_line::SearchedLine;
@@ -16,9 +17,23 @@ const MAX_LINES: i64 = 500_000;
 /// Old lines are removed each time this many new ones were added.
 const SWEEP: i64 = 1000;
 
+/// Adds the column and the index for replicated entries. Older builds ignore both.
+pub(super) fn extend_table(connection: &Connection) -> rusqlite::Result<()> {
+    if connection.prepare("SELECT entry_id FROM audit").is_err() {
+        connection.execute_batch("ALTER TABLE audit ADD COLUMN entry_id BLOB")?;
+    }
+    connection.execute_batch(
+        "CREATE UNIQUE INDEX IF NOT EXISTS audit_replicated ON audit (at_ms, entry_id) WHERE entry_id IS NOT NULL",
+    )
+}
+
 pub(super) fn add(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite::Result<()> {
     let at_ms = audit::written(key).map_or(0, |at| i64::try_from(at.0).unwrap_or(i64::MAX));
-    connection.prepare_cached("INSERT INTO audit (at_ms, line) VALUES (?1, ?2)")?.execute((at_ms, line))?;
+    let mut insert =
+        connection.prepare_cached("INSERT OR IGNORE INTO audit (at_ms, line, entry_id) VALUES (?1, ?2, ?3)")?;
+    if insert.execute((at_ms, line, AuditKey::of(at_ms, line).map(|key| key.1)))? == 0 {
+        return Ok(());
+    }
     let id = connection.last_insert_rowid();
     if id % SWEEP == 0 {
         connection.prepare_cached("DELETE FROM audit WHERE id <= ?1")?.execute([id - MAX_LINES])?;

@@ -1,0 +1,48 @@
+//! The keys of replicated audit entries, and the form in which other nodes store them. Copies keep the author's bytes,
+//! so that the fields of a later release survive.
+
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+
+use super::audit::MAX_ENTRY_BYTES;
+use crate::crdt::NodeId;
+
+/// Identifies and orders a replicated entry: its time in Unix milliseconds, and its ID.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct AuditKey(pub i64, pub [u8; 16]);
+
+#[derive(Deserialize)]
+struct Header<'a> {
+    entry_id: &'a str,
+    origin: Option<&'a str>,
+    node: Option<IgnoredAny>,
+    written_ms: Option<IgnoredAny>,
+}
+
+impl AuditKey {
+    /// The greatest key.
+    pub const MAX: AuditKey = AuditKey(i64::MAX, [u8::MAX; 16]);
+
+    /// The key of an encoded entry, or `None` if the entry is not replicated.
+    pub fn of(at_ms: i64, line: &[u8]) -> Option<AuditKey> {
+        let id = serde_json::from_slice::<Header<'_>>(line).ok()?.entry_id;
+        Some(AuditKey(at_ms, u128::from_str_radix(id, 16).ok()?.to_be_bytes()))
+    }
+
+    /// The key of the entry's row.
+    pub fn to_bytes(self) -> Vec<u8> {
+        [&self.0.to_be_bytes()[..], &self.1].concat()
+    }
+}
+
+/// Converts an entry from a peer to the form in which `own` stores it. Returns `None` if it is invalid.
+pub fn stored_form(at_ms: i64, line: &[u8], own: NodeId) -> Option<(AuditKey, Vec<u8>)> {
+    let header = serde_json::from_slice::<Header<'_>>(line).ok()?;
+    let (key, origin) = (AuditKey::of(at_ms, line)?, header.origin?);
+    // Older releases recognize a peer's change by these fields.
+    let suffix = format!(r#","node":"{origin}","written_ms":{at_ms}}}"#);
+    let is_copy = header.node.is_some() || header.written_ms.is_some();
+    let fields = line.strip_suffix(if is_copy { suffix.as_bytes() } else { b"}" })?;
+    let end = if origin == own.to_string() { "}" } else { &suffix };
+    (at_ms >= 0 && fields.len() < MAX_ENTRY_BYTES).then(|| (key, [fields, end.as_bytes()].concat()))
+}
