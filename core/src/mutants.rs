@@ -125,6 +125,8 @@ pub enum Mutant {
     PacketInClear,
     SecretInRow,
     TrailForgotten,
+    AuditEntryNotSent,
+    LostAuditLogNotRepaired,
     // Malicious members.
     MarksUnverified,
     StampsUnjudged,

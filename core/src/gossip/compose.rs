@@ -52,6 +52,8 @@ pub struct Sent {
     pub records: Vec<(NodeId, u64)>,
     /// True if the message listed our record versions, so that the peer can send the records that we lack.
     pub listed: bool,
+    /// The number of the last audit entry in the message, or 0.
+    pub audit: u64,
 }
 
 impl Peer {
@@ -122,10 +124,13 @@ impl Peer {
             epochs: std::mem::take(&mut self.known.compare_epochs)
                 .then(|| local.view.entries.epoch_digests(|kind| local.kinds & EntryKind(kind).bit() != 0)),
             has_more_arrivals,
+            audit_entries: self.compose_audit_entries(local),
+            audit_stored: self.known.audit_stored,
             ..Message::default()
         };
         self.known.epochs_told |= message.epochs.is_some();
-        (message, Sent { arrivals, since, records: sent, listed })
+        let audit = message.audit_entries.last().map_or(0, |(number, _)| *number);
+        (message, Sent { arrivals, since, records: sent, listed, audit })
     }
 
     /// Assumes that a reply arrives, since nothing acknowledges it. If it is lost, the peer's retry or the next heartbeat
@@ -137,6 +142,7 @@ impl Peer {
             self.known.presumed = said.or_else(|| Some(local.view.cells.vector().clone()));
         }
         self.known.arrivals = self.known.arrivals.max(sent.arrivals);
+        self.audit.presumed = sent.audit;
         self.presume_records(sent.records);
     }
 

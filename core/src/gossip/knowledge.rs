@@ -24,6 +24,8 @@ pub(super) struct Knowledge {
     /// True if the peer's last message was relative to a vector that we do not remember. The peer must then send its
     /// whole vector.
     pub resync: bool,
+    /// The number of the peer's last audit entry that is durable here.
+    pub audit_stored: u64,
     /// How much data fits into one message.
     pub window: SendWindow,
     /// The purge mark in the peer's last message.

@@ -6,6 +6,8 @@
 //! lack. The knowledge about a peer is a lower bound, so lost and repeated messages do no harm. The node that opened
 //! a round is the one that retries it.
 
+mod audit;
+pub mod audit_repair;
 mod compose;
 mod delta;
 mod knowledge;

@@ -30,6 +30,7 @@ pub struct Peer {
     pub(super) incarnation: Option<Incarnation>,
     /// What this replica knows about the peer's current incarnation.
     pub(super) known: Knowledge,
+    pub(super) audit: super::audit::AuditProgress,
     /// The number of cells in one part of a delta, adapted to what the peer's link can carry within a round.
     pub(super) part_cells: usize,
     /// The last cut made for this peer.
@@ -141,6 +142,7 @@ impl Peer {
             address,
             incarnation: None,
             known: Knowledge::default(),
+            audit: Default::default(),
             part_cells: MAX_PART_CELLS,
             last_cut: LastCut::default(),
             broken_off: None,
@@ -250,12 +252,13 @@ impl Peer {
         self.incarnation.is_some()
     }
 
-    /// Returns true if the peer lacks cells or revocations of this view. Data in our last reply counts as received.
+    /// Returns true if the peer lacks cells, revocations or audit entries of this view. Data in our last reply counts as received.
     pub fn lacks(&self, view: &View) -> bool {
         let ours = view.cells.vector();
         let known = |vector: &VersionVector| vector.covers(ours);
         !(self.vector().is_some_and(known) || self.known.presumed.as_ref().is_some_and(known))
             || self.known.arrivals < view.entries.arrivals_end()
+            || self.lacks_audit_entries(view)
     }
 
     /// Returns true if the peer lacks records of this view. If the peer has not listed its records, only our own

@@ -8,7 +8,7 @@ use super::peer::{Flight, Peer, REMEMBERED_VECTORS};
 use crate::crdt::{Digest, Incarnation, MAX_ARRIVALS_AT_ONCE, Span, VersionVector};
 use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
-use crate::state::{EntryId, EntryKind, View};
+use crate::state::{Capability, EntryId, EntryKind, TimedAuditEntry, View};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{Arrival, Message, RawRecord};
 
@@ -33,6 +33,8 @@ pub struct Heard {
     pub records: Vec<RawRecord>,
     /// Members of the expiring sets.
     pub arrivals: Vec<Arrival>,
+    /// Audit entries to store.
+    pub audit_entries: Vec<TimedAuditEntry>,
     /// The digests to compare after the merge.
     pub after: Comparison,
 }
@@ -64,6 +66,8 @@ pub struct Comparison {
     epochs: Option<Vec<(Span, Digest)>>,
     /// The redemptions of codes in a request. The reply counts toward their quorum.
     redemptions: Vec<Arrival>,
+    /// The sender's incarnation and the number of the message's last audit entry, to acknowledge once it is durable.
+    audit: Option<(Incarnation, u64)>,
 }
 
 impl Peer {
@@ -92,8 +96,9 @@ impl Peer {
             message.heard = 0;
             message.want = None;
             is_outdated = message.part.take().is_some() && !mutants::on(Mutant::OutdatedDeltaConfirms);
-            message.your_record = 0;
+            (message.your_record, message.audit_stored) = (0, 0);
         }
+        let audit_entries = self.receive_audit_entries(&message);
         let vector = self.hear_vector(&message);
         let ahead = message.part.is_some();
         self.known.resync = vector.is_none();
@@ -118,6 +123,7 @@ impl Peer {
         }
         let is_redemption = |arrival: &&Arrival| arrival.kind == EntryKind::REDEMPTION && message.answers.is_none();
         let after = Comparison {
+            audit: message.audit_entries.last().map(|(number, _)| (incarnation, *number)),
             redemptions: message.arrivals.iter().filter(is_redemption).cloned().collect(),
             records: message.record_digest,
             has_part: ahead || is_outdated,
@@ -131,7 +137,7 @@ impl Peer {
             purge_mark: message.purge_mark,
             epochs: message.epochs,
         };
-        Ok(Heard { complete, records: message.records, arrivals: message.arrivals, after })
+        Ok(Heard { complete, records: message.records, arrivals: message.arrivals, audit_entries, after })
     }
 
     /// Compares the digests after a merge. Returns true if the peer holds different cells under an equal version vector.
@@ -141,6 +147,12 @@ impl Peer {
         let redemptions = comparison.redemptions.iter().map(|it| (EntryId::new(it.kind, it.id), &it.value));
         let contested = redemptions.filter(|(id, value)| view.entries.get(id) != Some(*value));
         self.known.contested = contested.map(|(id, _)| id).collect();
+        if let Some((incarnation, number)) = comparison.audit
+            && self.incarnation == Some(incarnation)
+            && view.supports(Capability::AUDIT_LOG)
+        {
+            self.known.audit_stored = self.known.audit_stored.max(number);
+        }
         let had_agreed = self.has_agreed;
         let has_entries =
             self.compare_expiring(local, comparison) || mutants::on(Mutant::ConfirmedWithoutRevocations);

@@ -266,7 +266,10 @@ impl Gossip {
     fn push_targets(&mut self, view: &View, record_digest: Digest, awaited: bool, now: Tick) -> Vec<NodeId> {
         let mut targets: Vec<NodeId> = Vec::new();
         let awaited = awaited && !mutants::on(Mutant::PresumedIsNotAsked);
-        let owes_word = |peer: &Peer| !peer.acknowledged(view.cells.vector(), view.entries.arrivals_end());
+        let owes_word = |peer: &Peer| {
+            !peer.acknowledged(view.cells.vector(), view.entries.arrivals_end())
+                || !peer.has_audit_entries(view.recent_audit.last())
+        };
         let lacks = |peer: &&mut Peer| {
             peer.lacks(view) || peer.known.record_digest != Some(record_digest) || (awaited && owes_word(peer))
         };

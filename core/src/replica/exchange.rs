@@ -10,7 +10,7 @@ use crate::envelope::Purpose;
 use crate::fault::Reject;
 use crate::gossip::{BrokenOff, Comparison, Incoming, Local, Peer, Sent};
 use crate::mutants::{self, Mutant};
-use crate::state::NodeRecord;
+use crate::state::{Capability, NodeRecord};
 use crate::time::{Tick, Wall};
 use crate::wire::message::{self, Body, FrameRefusal, Message, Nonce};
 
@@ -185,6 +185,9 @@ impl Replica {
             self.note(Fact::PutOff { from });
         }
         self.take_records(from, records);
+        if self.journal.head().supports(Capability::AUDIT_LOG) {
+            heard.audit_entries.iter().for_each(|(at, line)| self.journal.copy_audit_entry(*at, line));
+        }
         self.purge_cutoffs_with(from);
         self.take_arrivals(from, heard.arrivals);
         if let Some(complete) = complete.flatten() {

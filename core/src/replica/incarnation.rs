@@ -54,6 +54,7 @@ fn empty_view(config: Arc<Config>, identity: Identity, now: Now) -> View {
         wrapping: WrappingKeys::default(),
         readiness: Readiness::starting(),
         is_caught_up: false,
+        recent_audit: Default::default(),
         replay_cache: Arc::default(),
     }
 }

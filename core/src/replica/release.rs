@@ -91,7 +91,10 @@ impl Replica {
         let arrivals = if all || basis.entries { view.entries.arrivals_end() } else { Cursor(0) };
         let record = view.nodes.get(&own.node).filter(|_| all || basis.record).map_or(0, |record| record.version);
         let until = self.clock.tick().after(concern.within);
-        let needed = Needed { vector, arrivals, record, told: matches!(answer, Next::Decide(_)) };
+        let told = matches!(answer, Next::Decide(_));
+        // A quorum for a sign-in does not wait for the entries of earlier changes.
+        let audit = if told { 0 } else { view.recent_audit.last() };
+        let needed = Needed { vector, arrivals, record, audit, told };
         self.questions.wait(WaitingCaller { call, answer, last_cutoff, wanted, changed, until, needed });
         self.answer_satisfied();
     }

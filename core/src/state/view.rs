@@ -62,6 +62,8 @@ pub struct View {
     pub is_caught_up: bool,
     /// The `jti` values of client assertions and DPoP proofs that this node has accepted.
     pub replay_cache: Arc<ReplayCache>,
+    /// The audit entries that peers may still lack.
+    pub recent_audit: super::RecentAuditEntries,
 }
 
 /// Who a replica is.

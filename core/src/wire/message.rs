@@ -15,7 +15,7 @@ use crate::config::{
 use crate::crdt::{BUCKETS, Cell, Digest, Epoch, Incarnation, NodeId, ReplicaId, Span};
 use crate::crypto::{Secret32, Signature};
 use crate::fault::Reject;
-use crate::state::{CellId, EntryKind, EntryValue, MAX_ENTRY_BYTES, Value, WrappingKeyId};
+use crate::state::{CellId, EntryKind, EntryValue, MAX_ENTRY_BYTES, TimedAuditEntry, Value, WrappingKeyId};
 use crate::time::Wall;
 
 /// The version that this build writes, and the only one that it reads.
@@ -26,6 +26,9 @@ const MAX_VECTOR: usize = 65_536;
 const MAX_VERSIONS: usize = MAX_PEERS * (1 + MAX_FORMER_INCARNATIONS);
 /// Epochs of the expiring sets.
 const MAX_EPOCHS: usize = 65_536;
+
+/// The most audit entries in one message.
+pub(crate) const MAX_AUDIT_ENTRIES: usize = 512;
 
 /// One half of a round. It describes one view of its sender. An empty message carries no information.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -78,6 +81,10 @@ pub struct Message {
     pub is_absent: bool,
     /// True if the message only lists the sender's membership statements.
     pub is_membership_only: bool,
+    /// The sender's unacknowledged audit entries, each with its sequence number.
+    pub audit_entries: Vec<(u64, TimedAuditEntry)>,
+    /// The number of the receiver's last audit entry that the sender has stored, or 0.
+    pub audit_stored: u64,
 }
 
 /// An expiring entry in a gossip message.
@@ -283,6 +290,8 @@ fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -
         has_more_arrivals,
         is_absent,
         is_membership_only,
+        audit_entries,
+        audit_stored,
     } = message;
     let optional = [
         *resync,
@@ -298,6 +307,8 @@ fn write_message(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) -
         *has_more_arrivals,
         *is_absent,
         *is_membership_only,
+        !audit_entries.is_empty(),
+        *audit_stored > 0,
     ];
     e.map(10 + optional.iter().filter(|present| **present).count() as u64)?;
     e.u8(0)?.u64(*number)?;
@@ -357,7 +368,17 @@ fn write_optional(e: &mut Enc<'_>, message: &Message, names: &mut ReplicaTable) 
         e.u8(18)?.bytes(nonce)?;
     }
     let flags = [(20, message.has_more_arrivals), (21, message.is_absent), (22, message.is_membership_only)];
-    flags.into_iter().filter(|(_, is_set)| *is_set).try_for_each(|(key, _)| e.u8(key)?.bool(true)?.ok())
+    flags.into_iter().filter(|(_, is_set)| *is_set).try_for_each(|(key, _)| e.u8(key)?.bool(true)?.ok())?;
+    if !message.audit_entries.is_empty() {
+        e.u8(23)?.array(message.audit_entries.len() as u64)?;
+        for (number, (at, line)) in &message.audit_entries {
+            e.array(3)?.u64(*number)?.u64(at.0)?.bytes(line)?;
+        }
+    }
+    if message.audit_stored > 0 {
+        e.u8(24)?.u64(message.audit_stored)?;
+    }
+    Ok(())
 }
 
 fn write_record(e: &mut Enc<'_>, (raw, signature): &RawRecord) -> Step {
@@ -455,11 +476,18 @@ fn read_message(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Message, Wir
             20 => message.has_more_arrivals = d.bool()?,
             21 => message.is_absent = d.bool()?,
             22 => message.is_membership_only = d.bool()?,
+            23 => message.audit_entries = list(d, MAX_AUDIT_ENTRIES, read_audit_entry)?,
+            24 => message.audit_stored = d.u64()?,
             _ => return Ok(false),
         }
         Ok(true)
     })?;
     if seen & 0x801ff == 0x801ff { Ok(message) } else { Err(WireFault("a message is missing a required field")) }
+}
+
+fn read_audit_entry(d: &mut Decoder<'_>) -> Result<(u64, TimedAuditEntry), WireFault> {
+    tuple(d, 3)?;
+    Ok((d.u64()?, (Wall(d.u64()?), d.bytes()?.into())))
 }
 
 fn read_part(d: &mut Decoder<'_>, table: &[ReplicaId]) -> Result<Part, WireFault> {

@@ -108,6 +108,7 @@ impl World {
     pub fn with(crypto: Crypto) -> World {
         let identity = Identity { node: NodeId([1; 16]), name: "a".into(), incarnation: Incarnation(1) };
         let view = View {
+            recent_audit: Default::default(),
             replay_cache: Default::default(),
             read: at(0),
             booted: Wall(0),

@@ -15,6 +15,7 @@ use crate::state::{
 };
 use crate::time::Wall;
 use crate::wire::audit::{self, AuditEntry};
+use crate::wire::audit_copy::{AuditKey, stored_form};
 use crate::wire::mark::Mark;
 use crate::wire::row;
 
@@ -239,8 +240,21 @@ impl Journal {
 
     /// Adds a line to the audit trail, in the same write as the change. The replica never reads it.
     pub fn trail(&mut self, line: &AuditEntry, now: Wall) {
-        let key = audit::key(now, self.pending.rows.len());
-        self.put(Table::Audit, key, Some(line.to_bytes()));
+        let bytes = line.to_bytes();
+        let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::of(now.0 as i64, &bytes));
+        if replicated.is_some() && !mutants::on(Mutant::AuditEntryNotSent) {
+            self.head.recent_audit.push(now, &bytes);
+            self.pending.news.local = true;
+        }
+        let key = replicated.map_or_else(|| audit::key(now, self.pending.rows.len()), AuditKey::to_bytes);
+        self.put(Table::Audit, key, Some(bytes));
+    }
+
+    /// Stores a peer's audit entry, unless it is invalid.
+    pub fn copy_audit_entry(&mut self, at: Wall, line: &[u8]) {
+        if let Some((key, line)) = stored_form(at.0 as i64, line, self.head.identity.node) {
+            self.put(Table::Audit, key.to_bytes(), Some(line));
+        }
     }
 
     /// The meta row has to be written though no cell changed.

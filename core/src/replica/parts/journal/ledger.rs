@@ -156,6 +156,8 @@ pub struct Needed {
     pub arrivals: Cursor,
     /// The peer must hold this version of this node's record.
     pub record: u64,
+    /// The peer must have this node's audit entries up to this number.
+    pub audit: u64,
     /// True if the peer must also have sent all of its own expiring entries: one of them may invalidate the answer.
     pub told: bool,
 }
@@ -165,7 +167,7 @@ impl Needed {
     pub fn holders(&self, gossip: &Gossip) -> Vec<NodeId> {
         let holds = |peer: &&Peer| {
             let holds = peer.acknowledged(&self.vector, self.arrivals) && peer.our_record() >= self.record;
-            holds && !(self.told && peer.has_more_arrivals())
+            holds && peer.has_audit_entries(self.audit) && !(self.told && peer.has_more_arrivals())
         };
         gossip.peers.values().filter(holds).map(|peer| peer.node).collect()
     }

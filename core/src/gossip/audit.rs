@@ -1,0 +1,60 @@
+//! Sends this node's new audit entries with every message until the peer has acknowledged them.
+
+use super::compose::Local;
+use super::peer::Peer;
+use crate::state::{Capability, TimedAuditEntry, View};
+use crate::wire::message::{MAX_AUDIT_ENTRIES, Message};
+
+/// Leaves most of a frame for cells and revocations.
+const MAX_BYTES: usize = 64 << 10;
+
+/// A peer's position in this node's entries. It outlasts the peer's incarnation, because repair refills a lost database.
+#[derive(Default)]
+pub(super) struct AuditProgress {
+    acknowledged: u64,
+    /// The last entry in a reply that is presumed to have arrived.
+    pub presumed: u64,
+    /// Whether either side lacks the capability.
+    is_unsupported: bool,
+}
+
+impl Peer {
+    /// Whether the peer has stored the entries up to this number, or cannot store any.
+    pub(crate) fn has_audit_entries(&self, number: u64) -> bool {
+        self.audit.is_unsupported || self.audit.acknowledged >= number
+    }
+
+    pub(super) fn lacks_audit_entries(&self, view: &View) -> bool {
+        !self.has_audit_entries(view.recent_audit.last()) && self.audit.presumed < view.recent_audit.last()
+    }
+
+    pub(super) fn compose_audit_entries(&mut self, local: &Local<'_>) -> Vec<(u64, TimedAuditEntry)> {
+        let (view, max_bytes) = (local.view, (self.known.window.bytes() / 2).min(MAX_BYTES));
+        self.audit.is_unsupported = !view.supports(Capability::AUDIT_LOG)
+            || view.nodes.get(&self.node).is_some_and(|record| !record.capabilities.contains(&Capability::AUDIT_LOG));
+        let (mut entries, mut bytes) = (Vec::new(), 0);
+        if self.has_audit_entries(view.recent_audit.last()) {
+            return entries;
+        }
+        for (number, entry) in view.recent_audit.after(self.audit.acknowledged).take(MAX_AUDIT_ENTRIES) {
+            bytes += entry.1.len();
+            if bytes > max_bytes && !entries.is_empty() {
+                self.known.window.note_filled(view.config.gossip.round_timeout, local.now);
+                break;
+            }
+            entries.push((*number, entry.clone()));
+        }
+        entries
+    }
+
+    /// Records the message's acknowledgment, and returns its entries that are not stored yet.
+    pub(super) fn receive_audit_entries(&mut self, message: &Message) -> Vec<TimedAuditEntry> {
+        self.audit.presumed = 0;
+        if message.audit_stored > self.audit.acknowledged {
+            self.audit.acknowledged = message.audit_stored;
+            self.progressed();
+        }
+        let new = message.audit_entries.iter().filter(|(number, _)| *number > self.known.audit_stored);
+        new.map(|(_, entry)| entry.clone()).collect()
+    }
+}

@@ -1,0 +1,92 @@
+//! Decides when and how a node compares the replicated audit entries on its disk with a peer's, and when they expire.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::config::MAX_CLOCK_CORRECTION;
+use crate::crdt::{Digest, Incarnation, NodeId};
+use crate::mutants::{self, Mutant};
+use crate::state::{Capability, View};
+use crate::time::{Tick, Wall};
+use crate::wire::audit_copy::AuditKey;
+
+/// The most keys in a range.
+pub const RANGE_KEYS: usize = 256;
+/// The most ranges in a query.
+pub const MAX_RANGES: usize = 64;
+/// Repairs what a peer deleted under a wrong clock or a shorter retention.
+const FULL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// Consecutive entries of one node's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyRange {
+    /// The key that precedes the range.
+    pub after: AuditKey,
+    /// The last key in the range.
+    pub last: AuditKey,
+    digest: [u8; 16],
+}
+
+impl KeyRange {
+    /// The range of these keys, which follow `after`. `None` if there are none.
+    pub fn new(after: AuditKey, keys: &[AuditKey]) -> Option<KeyRange> {
+        let digest = Digest::of(&Vec::from_iter(keys.iter().flat_map(|key| key.1))).0;
+        Some(KeyRange { after, last: *keys.last()?, digest })
+    }
+}
+
+/// Entries from before this time have expired. The purge mark advances only with a confirmed clock.
+pub fn expired_before(view: &View) -> Wall {
+    view.entries.mark().before(view.audit_retention() + MAX_CLOCK_CORRECTION)
+}
+
+/// Whether both this node and the peer replicate audit entries.
+pub fn is_supported(view: &View, peer: NodeId) -> bool {
+    view.supports(Capability::AUDIT_LOG)
+        && view.nodes.get(&peer).is_some_and(|record| record.capabilities.contains(&Capability::AUDIT_LOG))
+}
+
+/// The state of the repair of one peer.
+#[derive(Debug, Default)]
+pub struct Repair {
+    /// The peer may lack entries after this key.
+    pub position: Option<AuditKey>,
+    /// The last local row that `position` accounts for. `None` at the start of a full comparison.
+    pub last_row: Option<i64>,
+    incarnations: Option<(Incarnation, Incarnation)>,
+    due: Tick,
+    full_due: Tick,
+    failures: u32,
+}
+
+impl Repair {
+    /// Whether to look for added rows, and to compare from `position`.
+    pub fn is_due(&mut self, view: &View, peer: NodeId, now: Tick) -> bool {
+        if !view.is_caught_up || !is_supported(view, peer) {
+            return false;
+        }
+        // A new incarnation may run on another database.
+        let incarnations = view.nodes.get(&peer).map(|record| (view.identity.incarnation, record.incarnation));
+        if incarnations != self.incarnations && !mutants::on(Mutant::LostAuditLogNotRepaired) || now >= self.full_due
+        {
+            let position = Some(AuditKey(expired_before(view).0 as i64, [0; 16]));
+            *self = Repair { position, incarnations, full_due: now.after(FULL_INTERVAL), ..Repair::default() };
+        }
+        now >= self.due
+    }
+
+    /// Records the last row, and the earliest time among the replicated entries that were added since `last_row`.
+    pub fn note_added(&mut self, (last_row, earliest_ms): (i64, Option<i64>)) {
+        self.position = earliest_ms.map(|at_ms| AuditKey(at_ms, [0; 16])).into_iter().chain(self.position).min();
+        self.last_row = Some(last_row);
+    }
+
+    /// Schedules the next attempt. An unfinished comparison is retried sooner.
+    pub fn end_attempt(&mut self, view: &View, now: Tick) {
+        let heartbeat = view.config.gossip.heartbeat;
+        self.failures = if self.position.is_some() { (self.failures + 1).min(16) } else { 0 };
+        let backoff = Duration::from_millis(250 << self.failures).min(heartbeat);
+        self.due = now.after(if self.failures > 0 { backoff } else { heartbeat });
+    }
+}
