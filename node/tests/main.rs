@@ -15,6 +15,7 @@ mod app_passwords;
 mod app_protocols;
 mod app_trial;
 mod audit_failures;
+mod audit_replication;
 mod backup;
 mod backup_streams;
 mod branding;

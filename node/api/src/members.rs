@@ -111,4 +111,8 @@ pub struct LeaveResult {
     /// The IDs of the members whose membership depends on this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resting_on_it: Option<Vec<String>>,
+    /// The handover of the node's audit log to a peer: `complete`, `failed`, or `in_progress`, in which case you
+    /// repeat the request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub audit_log: Option<String>,
 }

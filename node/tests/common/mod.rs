@@ -377,6 +377,10 @@ impl Storage for GatedStorage {
         Ok((Box::new(Gated { inner, gate: self.gate.clone() }), recovered))
     }
 
+    fn audit_log(&self) -> Result<Option<Box<dyn symbolon_server::runtime::ports::AuditLog>>, StoreError> {
+        self.storage.audit_log()
+    }
+
     fn set_aside(&self) -> Result<String, StoreError> {
         self.storage.set_aside()
     }

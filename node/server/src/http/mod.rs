@@ -93,6 +93,7 @@ struct App {
     /// Limits the confirmation links that one user requests for new email addresses.
     email_confirmations: limit::Limiter<String>,
     name_alarms: ops::names::NameAlarms,
+    handover: tokio::sync::Mutex<peer::audit_repair::Handover>,
     callers: Arc<Callers>,
     devices: device::Devices,
     checks: apps::forward_auth::Checks,
@@ -184,6 +185,7 @@ impl Responder {
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
             name_alarms: Default::default(),
+            handover: Default::default(),
             meters,
             storage: ports.storage,
             blocking_pool: ports.blocking_pool,

@@ -238,6 +238,11 @@ impl Handle {
         self.inputs.try_send(Input::Note(row)).ok();
     }
 
+    /// Writes a peer's audit entry. Unlike [`Handle::note`], it waits for room in the queue.
+    pub(crate) async fn copy_audit_entry(&self, key: Vec<u8>, line: Vec<u8>) {
+        self.inputs.send(Input::Note(Row { table: Table::Audit, key, value: Some(line) })).await.ok();
+    }
+
     /// Waits until earlier lines of the audit trail can be read. The wait is short, so that a disk that hangs keeps
     /// nobody from reading the lines already written.
     pub async fn noted(&self) {

@@ -230,12 +230,18 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
     let begun = tokio::time::Instant::now();
     loop {
         let answer = node.ask(("POST", "/api/admin/members/leave"), None).await?;
-        let LeaveResult { state, resting_on_it } = answer.decode()?;
+        let LeaveResult { state, resting_on_it, audit_log } = answer.decode()?;
+        if state == "left" && audit_log.as_deref() != Some("complete") {
+            eprintln!(
+                "symbolon: warning: no peer has received this node's whole audit log: before you stop the node, save \
+                 the output of `symbolon audit --here --json --limit 2000000`"
+            );
+        }
         let resting = node.names(&resting_on_it.unwrap_or_default()).await;
         match state.as_str() {
             "left" if node.json => return show::json(&answer.json),
             "left" => return show::line("left the cluster: stop this node, and delete its identity and data"),
-            "waits" if begun.elapsed() < PATIENCE => tokio::time::sleep(POLL).await,
+            "waits" if audit_log.is_some() || begun.elapsed() < PATIENCE => tokio::time::sleep(POLL).await,
             "waits" => {
                 let problem = "still depend on this node for their membership, and none of the members that could \
                      re-sign it is reachable";

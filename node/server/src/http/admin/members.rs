@@ -17,7 +17,7 @@ use symbolon_core::admin::{
     Departure, Found, Invite, Leave, ListedInvitation, RevokeNodeInvitation, TellRoster, node_invitations,
 };
 use symbolon_core::admission::{self, Standing};
-use symbolon_core::ask::{Actor, Receipt};
+use symbolon_core::ask::{Actor, Context, Decision, Known, Receipt};
 use symbolon_core::config::Config;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{Statement, StatementKind};
@@ -181,15 +181,29 @@ pub(super) fn membership_status(standing: Standing) -> &'static str {
     }
 }
 
+/// Whether the node would leave now.
+fn can_leave(app: &App) -> bool {
+    let on =
+        Context { state: &app.handle.view(), known: &Known::default(), now: app.clock.now(), crypto: &app.crypto };
+    matches!(Leave.judge(&on), Ok((Departure::Left, _)))
+}
+
 async fn leave(State(app): State<Arc<App>>, admin: Admin, Params(wait): Params<Wait>) -> Result<Response, ApiError> {
-    let (leaving, receipt) = change(&app, admin, Leave, &wait.or_soon()).await?;
+    // Peers accept nothing from a node that has left, so its audit log goes first.
+    let audit_log = if can_leave(&app) { Some(app.hand_over_audit_log(&admin.0).await.to_owned()) } else { None };
+    let (leaving, receipt) = match audit_log.as_deref() {
+        Some("in_progress") => {
+            (Departure::Waits(Vec::new()), Receipt { peers: app.members.others().len(), ..Receipt::default() })
+        }
+        _ => change(&app, admin, Leave, &wait.or_soon()).await?,
+    };
     let ids = |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>();
     let (state, resting_on_it) = match &leaving {
         Departure::Left => ("left", None),
         Departure::Waits(nodes) => ("waits", Some(ids(nodes))),
         Departure::NeedsKey(nodes) => ("needs_key", Some(ids(nodes))),
     };
-    Ok(with_requested_receipt(LeaveResult { state: state.to_owned(), resting_on_it }, &receipt, &wait))
+    Ok(with_requested_receipt(LeaveResult { state: state.to_owned(), resting_on_it, audit_log }, &receipt, &wait))
 }
 
 /// Responds with a result, and with its receipt if the request has the `wait` parameter.

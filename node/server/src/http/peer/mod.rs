@@ -1,5 +1,6 @@
 //! The endpoints that other nodes call.
 
+pub(super) mod audit_repair;
 pub(super) mod gossip;
 pub(super) mod join;
 pub(super) mod kerberos;

@@ -552,6 +552,7 @@ impl Supervisor {
         let stop = self.stop.clone();
         // The driver outlives the server, so that open requests still get their answers.
         let (driver_stop, driver_stopped) = watch::channel(false);
+        let auditing = responder.clone().maintain_audit_log();
         let notifying = responder.keep_notifying_apps();
         let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
         let serving = async { drop(tokio::join!(server, further.join_all(), ldap, linking)) };
@@ -564,13 +565,14 @@ impl Supervisor {
             }
         };
         let driving = self.drive_incarnations(incarnation, inputs, driver_stopped);
-        tokio::pin!(serving, driving, upkeep, notifying);
+        tokio::pin!(serving, driving, upkeep, notifying, auditing);
         let ended_early = tokio::select! {
             biased;
             outcome = &mut driving => Some(outcome),
             () = &mut serving => None,
             () = &mut upkeep => None,
             () = &mut notifying => None,
+            () = &mut auditing => None,
         };
         stop.send_replace(true);
         match ended_early {

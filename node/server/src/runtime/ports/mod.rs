@@ -2,6 +2,7 @@
 //! rest of a node is the same code in production and in simulations, and reaches the world only through them.
 
 mod acceptor;
+mod audit_log;
 mod connector;
 mod probe;
 mod store_error;
@@ -28,6 +29,7 @@ use tokio::sync::mpsc;
 use zeroize::Zeroizing;
 
 pub use self::acceptor::{AcceptError, Acceptor, VerifiedTicket};
+pub use self::audit_log::AuditLog;
 pub use self::connector::{Connector, OwnPorts};
 pub use self::probe::ProbeReport;
 pub use self::store_error::StoreError;
@@ -119,6 +121,10 @@ pub struct NetFault {
 pub trait Storage: Send + Sync {
     /// Opens the store and reads everything in it. Reports of this store go to `reports`.
     fn open(&self, reports: mpsc::UnboundedSender<Report>) -> Result<(Box<dyn Store>, Recovered), StoreError>;
+    /// Connects to the audit log. Returns `None` if this storage keeps none. This call blocks.
+    fn audit_log(&self) -> Result<Option<Box<dyn AuditLog>>, StoreError> {
+        Ok(None)
+    }
     /// Moves corrupt data aside, and returns its new location.
     fn set_aside(&self) -> Result<String, StoreError>;
     /// Lines of the audit trail, the latest first: number, time in milliseconds, and the line. This call blocks.

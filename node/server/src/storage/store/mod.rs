@@ -1,6 +1,7 @@
 //! The store: an embedded SQLite database behind the storage port. It keeps rows of bytes and does not interpret
 //! them.
 
+mod audit_replication;
 mod backup;
 mod checksum;
 mod former;

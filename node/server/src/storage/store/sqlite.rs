@@ -14,11 +14,12 @@ use symbolon_core::replica::{Content, Recovered, Row, Table};
 use symbolon_core::wire::row;
 use tokio::sync::mpsc;
 
+use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
 use super::trail_index::TrailIndex;
 use super::writer::{Database, StoreWriter};
 use super::{former, imports, pins, trail};
-use crate::runtime::ports::{Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
+use crate::runtime::ports::{AuditLog, Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
 use crate::storage::permissions::OTHERS;
 
 /// The version of the tables, stored in `user_version`.
@@ -104,6 +105,10 @@ impl Storage for SqliteStorage {
         let writer = StoreWriter::start(database, reports)
             .map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
         Ok((Box::new(writer), recovered))
+    }
+
+    fn audit_log(&self) -> Result<Option<Box<dyn AuditLog>>, StoreError> {
+        Ok(Some(Box::new(SqliteAuditLog { connection: connect(&self.path)?, path: self.path.clone() })))
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {

@@ -8,6 +8,7 @@
 //! [`Silence::Older`](crate::cluster::members::Silence::Older). An answer changes no replicated state.
 
 mod acme;
+pub(super) mod audit;
 mod certificate;
 pub(in crate::http) mod issuer;
 pub(in crate::http) mod policies;
@@ -41,6 +42,7 @@ async fn answer(app: &Arc<App>, query: &Query) -> QueryOutcome {
     match &*query.kind {
         trail::KIND => Some(trail::answer(app, query).await),
         acme::KIND => Some(acme::answer(app, query)),
+        audit::KIND => Some(audit::answer(app, query).await),
         certificate::KIND => Some(certificate::answer(app, query)),
         issuer::KIND => Some(issuer::answer(app)),
         policies::KIND => Some(policies::answer(app)),

@@ -1,0 +1,77 @@
+//! The queries with which replicated audit entries are compared, handed over and deleted.
+
+use std::path::PathBuf;
+
+use rusqlite::{Connection, OptionalExtension, Transaction, TransactionBehavior};
+use symbolon_core::crdt::Digest;
+use symbolon_core::state::Identity;
+use symbolon_core::wire::audit::AuditEntry;
+use symbolon_core::wire::audit_copy::AuditKey;
+
+use super::sqlite::classify;
+use crate::runtime::ports::{AuditLog, StoreError};
+
+/// The most rows in one transaction, during which the replica's commits wait.
+const BATCH_ROWS: i64 = 1000;
+
+pub(super) struct SqliteAuditLog {
+    pub connection: Connection,
+    pub path: PathBuf,
+}
+
+impl SqliteAuditLog {
+    fn run<T>(&self, query: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T, StoreError> {
+        query(&self.connection).map_err(|source| classify(&self.path, source))
+    }
+}
+
+impl AuditLog for SqliteAuditLog {
+    fn keys(&self, after: AuditKey, last: AuditKey, limit: usize) -> Result<Vec<AuditKey>, StoreError> {
+        let sql = "SELECT at_ms, entry_id FROM audit WHERE entry_id IS NOT NULL AND (at_ms, entry_id) > (?1, ?2) \
+                   AND (at_ms, entry_id) <= (?3, ?4) ORDER BY at_ms, entry_id LIMIT ?5";
+        let bounds = (after.0, after.1, last.0, last.1, limit as i64);
+        self.run(|database| {
+            database.prepare_cached(sql)?.query_map(bounds, |row| Ok(AuditKey(row.get(0)?, row.get(1)?)))?.collect()
+        })
+    }
+
+    fn entry(&self, key: AuditKey) -> Result<Option<Vec<u8>>, StoreError> {
+        let sql = "SELECT line FROM audit WHERE at_ms = ?1 AND entry_id = ?2";
+        self.run(|database| database.prepare_cached(sql)?.query_row((key.0, key.1), |row| row.get(0)).optional())
+    }
+
+    fn added_after(&self, row: i64) -> Result<(i64, Option<i64>), StoreError> {
+        let sql = "SELECT (SELECT coalesce(max(id), 0) FROM audit), \
+                   (SELECT min(at_ms) FROM audit NOT INDEXED WHERE id > ?1 AND entry_id IS NOT NULL)";
+        self.run(|database| database.query_row(sql, [row], |row| Ok((row.get(0)?, row.get(1)?))))
+    }
+
+    fn replicate_own(&self, row: i64, node: &Identity) -> Result<Option<i64>, StoreError> {
+        self.run(|database| {
+            let sql = "SELECT id, at_ms, line FROM audit WHERE id > ?1 AND entry_id IS NULL ORDER BY id LIMIT ?2";
+            let rows = database
+                .prepare(sql)?
+                .query_map([row, BATCH_ROWS], |row| row.try_into())?
+                .collect::<Result<Vec<(i64, i64, Vec<u8>)>, _>>()?;
+            let transaction = Transaction::new_unchecked(database, TransactionBehavior::Immediate)?;
+            for (row, at_ms, line) in &rows {
+                let Ok(mut entry @ AuditEntry { node: None, .. }) = serde_json::from_slice::<AuditEntry>(line) else {
+                    continue;
+                };
+                let id = Digest::of(&[&node.node.0[..], &row.to_be_bytes(), &at_ms.to_be_bytes(), line].concat()).0;
+                entry.entry_id = Some(format!("{:032x}", u128::from_be_bytes(id)));
+                (entry.origin, entry.origin_name) = (Some(node.node.to_string()), Some(node.name.to_string()));
+                let sql = "UPDATE OR IGNORE audit SET line = ?2, entry_id = ?3 WHERE id = ?1";
+                transaction.prepare_cached(sql)?.execute((row, entry.to_bytes(), id))?;
+            }
+            transaction.commit().map(|()| rows.last().map(|(row, ..)| *row))
+        })
+    }
+
+    fn delete_before(&self, at_ms: i64) -> Result<usize, StoreError> {
+        // The last row stays, because SQLite would reuse its number.
+        let sql = "DELETE FROM audit WHERE id IN (SELECT id FROM audit INDEXED BY audit_replicated \
+                   WHERE entry_id IS NOT NULL AND at_ms < ?1 AND id < (SELECT max(id) FROM audit) LIMIT ?2)";
+        self.run(|database| database.execute(sql, [at_ms, BATCH_ROWS]))
+    }
+}

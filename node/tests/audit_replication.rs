@@ -1,0 +1,56 @@
+//! Replicated audit entries survive the loss of a database, and expire by age.
+
+use std::sync::Arc;
+
+use symbolon_core::crdt::{Incarnation, NodeId};
+use symbolon_core::replica::{Row, Table};
+use symbolon_core::state::Identity;
+use symbolon_core::time::Wall;
+use symbolon_core::wire::audit::{self, AuditEntry};
+use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::{Past, Storage};
+use symbolon_server::storage::store::SqliteStorage;
+
+use crate::common::trio::{Trio, eventually};
+
+#[test]
+fn entry_reaches_an_absent_node_and_a_new_database_through_a_third_node() {
+    let mut trio = Trio::start();
+    let has_entry = |trio: &Trio, node| {
+        let output = trio.ask(node, &["audit", "--here", "--actor", "operator", "--subject", "finance"], "");
+        String::from_utf8_lossy(&output.stdout).contains("entry_id")
+    };
+    trio.stop(2);
+    trio.ends(0, &["group", "add", "finance", "--wait", "1"], "", 0);
+    trio.stop(0);
+    assert!(has_entry(&trio, 1));
+    trio.serve(2);
+    eventually("the absent node has the entry", || has_entry(&trio, 2));
+    std::fs::remove_dir_all(trio.dir.path().join("n1/data")).unwrap();
+    trio.serve(0);
+    eventually("the author has its entry again", || has_entry(&trio, 0));
+}
+
+#[test]
+fn handover_replicates_own_entries_once_and_only_those_expire() {
+    let directory = tempfile::tempdir().unwrap();
+    let [path, peers] = ["db", "peers"].map(|name| directory.path().join(name));
+    let storage = SqliteStorage::new(path, peers, Arc::new(SystemClock::default()));
+    let rows = [None, Some("peer"), None, None].into_iter().zip(1..).map(|(node, at_ms)| {
+        let entry = AuditEntry { node: node.map(String::from), ..AuditEntry::default() };
+        Row { table: Table::Audit, key: audit::key(Wall(at_ms), 0), value: Some(entry.to_bytes()) }
+    });
+    storage.open_database(|_| ()).unwrap().0.commit(&Vec::from_iter(rows)).unwrap();
+    let log = storage.audit_log().unwrap().unwrap();
+    let node = Identity { node: NodeId([1; 16]), name: "n1".into(), incarnation: Incarnation(1) };
+    let keys = [(); 2].map(|()| {
+        log.replicate_own(0, &node).unwrap();
+        log.keys(AuditKey::default(), AuditKey::MAX, 10).unwrap()
+    });
+    assert_eq!((keys[0].len(), &keys[0]), (3, &keys[1]));
+    assert_eq!(log.added_after(1).unwrap(), (4, Some(3)));
+    assert_eq!(log.delete_before(3).unwrap(), 1);
+    let remaining = storage.past(&Past { limit: 10, ..Past::default() }).unwrap();
+    assert_eq!(Vec::from_iter(remaining.iter().map(|row| row.1)), [4, 3, 2]);
+}
