@@ -16,4 +16,10 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("row-checksum-ignored", Core(RowChecksumIgnored), ByTurmoilSeeds(70))
         .does("A node starts although a row outside the digest is changed or missing.")
         .breaks("manual: a damaged database is set aside"),
+    bug("audit-entry-not-sent", Core(AuditEntryNotSent), ByTurmoilSeeds(0))
+        .does("A change counts as replicated without its audit entry.")
+        .breaks("guarantee: every change can be traced to its author"),
+    bug("lost-audit-log-not-repaired", Core(LostAuditLogNotRepaired), ByTurmoilSeeds(0))
+        .does("A node that lost its database does not receive the earlier audit entries.")
+        .breaks("guarantee: every change can be traced to its author"),
 ];

@@ -109,6 +109,7 @@ fn calm(stage: &mut dyn Stage) -> Option<u64> {
     let quiet = quiet(stage, &ending)?;
     conclude(stage, &ending, stood_ms, converged_ms, quiet);
     logouts::await_delivery(stage);
+    super::accountability::await_repair(stage);
     converged_ms
 }
 

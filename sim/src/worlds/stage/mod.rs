@@ -1,6 +1,7 @@
 //! Plays a plan in a simulated world: its acts one after the other, their faults and calls, the answers, and the
 //! verdict at the end. All simulated worlds share this code; each one brings its own nodes, network and time.
 
+mod accountability;
 pub mod acts;
 pub mod answers;
 pub mod conditions;
@@ -22,6 +23,7 @@ use symbolon_core::crypto::Crypto;
 use symbolon_core::link::Secrets;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
+use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_engine::Counts;
 
 pub use self::conditions::{Conditions, NodeFaults};
@@ -124,6 +126,10 @@ pub trait Stage: Nodes {
     fn asked(&self, node: usize) -> u64;
     /// Whether no write of a node is waiting or under way.
     fn disk_is_idle(&self, node: usize) -> bool;
+    /// The replicated audit entries in a node's database since this time. `None` without a real database.
+    fn audit_keys(&self, _node: usize, _since_ms: i64) -> Option<Vec<AuditKey>> {
+        None
+    }
     fn clear_up(&mut self) {}
     /// Sends a lie to its receiver. It travels as other frames do, but awaits no reply, and the weather does not touch
     /// it.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use symbolon_core::replica::{Auditor, Recovered, Row, WriteId};
 use symbolon_core::testkit;
 use symbolon_engine::faults::{Commit, CommitOutcome, WriteQueue};
-use symbolon_server::runtime::ports::{Past, Pending, Report, Storage, Store, StoreError};
+use symbolon_server::runtime::ports::{AuditLog, Past, Pending, Report, Storage, Store, StoreError};
 use tokio::sync::{Notify, mpsc};
 
 use super::clock::true_ms;
@@ -120,6 +120,10 @@ impl Storage for MemoryStorage {
         };
         let store = MemoryStore { place: self.0.clone(), opened: disk.opened, reports };
         Ok((Box::new(store), recovered))
+    }
+
+    fn audit_log(&self) -> Result<Option<Box<dyn AuditLog>>, StoreError> {
+        self.0.disk().sqlite.as_ref().map_or(Ok(None), |sqlite| sqlite.storage.audit_log())
     }
 
     fn set_aside(&self) -> Result<String, StoreError> {

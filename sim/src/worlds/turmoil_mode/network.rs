@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use symbolon_server::cluster::peer_http::HttpNet;
+use symbolon_server::cluster::peer_http::{HttpNet, QUERY_PATH};
 use symbolon_server::net::dial::{Dial, Stream};
 use symbolon_server::net::server::Listen;
 use symbolon_server::net::tcp;
@@ -95,7 +95,8 @@ impl Net for WeatheredNet {
         let (place, weather, inner) = (self.place.clone(), self.weather.clone(), self.inner.clone());
         Box::pin(async move {
             let at_ms = true_ms();
-            place.record.add(at_ms, place.index, Seen::Sent(bytes_of(&request).to_vec()));
+            let (is_query, frame) = (request.path == QUERY_PATH, bytes_of(&request).to_vec());
+            place.record.add(at_ms, place.index, if is_query { Seen::Query(frame) } else { Seen::Sent(frame) });
             weather.hear(bytes_of(&request));
             let fate = weather.fate(place.index, &request, at_ms);
             let id = capture::next_exchange();
@@ -106,6 +107,7 @@ impl Net for WeatheredNet {
             let outcome = outcome.unwrap_or_else(|_| Err(fault("the request timed out")));
             capture_end(id, &outcome, fate.damage_reply.alters(), at_ms, patience);
             match &outcome {
+                Ok(reply) if is_query => place.record.add(true_ms(), place.index, Seen::Query(reply.clone())),
                 Ok(reply) => {
                     place.record.add(true_ms(), place.index, Seen::Returned(reply.clone()));
                     if let Some(way) = way {
@@ -116,7 +118,7 @@ impl Net for WeatheredNet {
                         );
                     }
                 }
-                Err(NetFault { status: Some(status), .. }) => {
+                Err(NetFault { status: Some(status), .. }) if !is_query => {
                     let time_left = patience.saturating_sub(Duration::from_millis(true_ms() - at_ms));
                     weather.note_refusal(fate.link, *status, time_left);
                     place.record.add(true_ms(), place.index, Seen::Refused);

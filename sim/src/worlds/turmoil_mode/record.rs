@@ -30,6 +30,8 @@ pub(super) enum Seen {
     Published { before: Arc<View>, after: Arc<View>, wall: Wall },
     Sent(Vec<u8>),
     Returned(Vec<u8>),
+    // A query between members or its response, which is not gossip.
+    Query(Vec<u8>),
     // A frame was refused: the response to it was not a frame.
     Refused,
     Noted(Fact),
@@ -73,7 +75,7 @@ impl Record {
         let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match &what {
             Seen::Noted(fact) => inner.tell(at_ms, node, format!("{fact:?}").as_bytes()),
-            Seen::Sent(frame) | Seen::Returned(frame) => inner.tell(at_ms, node, tail(frame)),
+            Seen::Sent(frame) | Seen::Returned(frame) | Seen::Query(frame) => inner.tell(at_ms, node, tail(frame)),
             Seen::Ended => inner.tell(at_ms, node, b"ended"),
             Seen::Refused => inner.tell(at_ms, node, b"refused"),
             Seen::Told { app, .. } => inner.tell(at_ms, node, app.as_bytes()),

@@ -1,6 +1,7 @@
 //! Runs the production SQLite code on real files, for plans with `sqlite = true`. The simulated disk decides when a
 //! commit ends and whether it fails, and its rows are the model: SQLite must return exactly those.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,6 +11,8 @@ use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 use symbolon_core::replica::{Auditor, Recovered, Row, Table};
 use symbolon_core::testkit::{self, Disk};
+use symbolon_core::wire::audit::AuditEntry;
+use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_core::wire::row;
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::{Past, Storage, StoreError};
@@ -33,6 +36,8 @@ pub(super) struct SqliteDisk {
     /// The rows and the audit entries that the files must contain.
     rows: Disk,
     audit: Vec<Vec<u8>>,
+    /// A replicated entry is stored only once.
+    replicated: BTreeSet<AuditKey>,
     is_damaged: bool,
     /// False until the first write to a new or restored database, as the manual states.
     has_checksums: bool,
@@ -56,6 +61,7 @@ impl SqliteDisk {
             record,
             rows: Disk::new(),
             audit: Vec::new(),
+            replicated: BTreeSet::new(),
             is_damaged: false,
             has_checksums: false,
             wrong_table: None,
@@ -144,7 +150,9 @@ impl SqliteDisk {
     }
 
     fn write(&mut self, rows: &[Row]) -> Result<()> {
-        self.audit.extend(rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.clone()));
+        let entries = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.clone());
+        self.audit
+            .extend(entries.filter(|entry| AuditKey::of(0, entry).is_none_or(|key| self.replicated.insert(key))));
         Ok(self.database.as_mut().context("the database is closed")?.commit(rows)?)
     }
 
@@ -181,7 +189,16 @@ impl SqliteDisk {
         let past = Past { actor: self.audit.last().and_then(actor_of), limit: 20, ..Past::default() };
         let expected = self.audit.iter().rev().filter(|entry| past.actor.is_none() || actor_of(entry) == past.actor);
         let found = self.storage.past(&past)?;
-        let is_equal = found.iter().map(|(_, _, entry)| entry).eq(expected.take(past.limit));
+        // A handover adds these fields.
+        let content = |entry: &Vec<u8>| {
+            Some(AuditEntry {
+                entry_id: None,
+                origin: None,
+                origin_name: None,
+                ..serde_json::from_slice(entry).ok()?
+            })
+        };
+        let is_equal = found.iter().map(|(_, _, entry)| content(entry)).eq(expected.take(past.limit).map(content));
         ensure!(is_equal, "a search of the audit log does not return the entries that were committed");
         Ok(())
     }
@@ -194,6 +211,7 @@ impl SqliteDisk {
             Ok(())
         });
         (self.rows, self.audit) = (testkit::after_loss(&self.rows), Vec::new());
+        self.replicated.clear();
         (self.is_damaged, self.has_checksums) = (false, false);
     }
 

@@ -9,6 +9,8 @@ use symbolon_core::envelope::Cms;
 use symbolon_core::link::Secrets;
 use symbolon_core::state::View;
 use symbolon_core::time::Now;
+use symbolon_core::wire::audit_copy::AuditKey;
+use symbolon_server::runtime::ports::Storage;
 
 use super::clock::CALENDAR_START_MS;
 use super::desk::DESK;
@@ -468,6 +470,11 @@ impl Stage for TurmoilWorld {
 
     fn disk_is_idle(&self, node: usize) -> bool {
         self.places[node].disk().is_idle()
+    }
+
+    fn audit_keys(&self, node: usize, since_ms: i64) -> Option<Vec<AuditKey>> {
+        let log = super::disk::MemoryStorage(self.places[node].clone()).audit_log().ok()??;
+        log.keys(AuditKey(since_ms, [0; 16]), AuditKey::MAX, 1 << 30).ok()
     }
 
     fn clear_up(&mut self) {

@@ -293,6 +293,7 @@ impl TurmoilWorld {
                     self.run.counts.delivered += EXCHANGE;
                     Observation::Sent(frame)
                 }
+                Seen::Query(frame) => Observation::Sent(frame),
                 Seen::Refused => {
                     self.run.counts.delivered += EXCHANGE;
                     continue;

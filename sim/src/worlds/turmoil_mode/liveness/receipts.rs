@@ -7,6 +7,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use serde::Deserialize;
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
+use symbolon_core::wire::audit_copy::AuditKey;
 use symbolon_core::wire::row;
 
 use super::super::world::{STEP_MS, TurmoilWorld};
@@ -51,7 +52,7 @@ pub(super) struct Change {
     at_ms: u64,
     /// Whether the change is to cells. Otherwise it is to expiring entries, or to the node's own record.
     has_cells: bool,
-    /// The version vector entries and the expiring entries of the write.
+    /// The version vector entries, expiring entries and replicated audit entries of the write.
     rows: Vec<Row>,
 }
 
@@ -60,7 +61,10 @@ impl Change {
         let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_deref());
         let mut lines = lines.filter_map(|line| serde_json::from_slice::<AuditEntry>(line).ok());
         let line = lines.find(|line| line.node.is_none() && line.refused.is_none())?;
-        let is_kept = |row: &&Row| matches!(row.table, Table::Marks | Table::Expiring) && row.value.is_some();
+        let is_kept = |row: &&Row| match (row.table, &row.value) {
+            (Table::Audit, Some(line)) => AuditKey::of(0, line).is_some(),
+            (table, value) => matches!(table, Table::Marks | Table::Expiring) && value.is_some(),
+        };
         Some(Change {
             at_ms,
             has_cells: !line.entries.is_empty(),
@@ -71,6 +75,7 @@ impl Change {
     /// Whether the disk of `peer` contains this change of `author`.
     fn is_stored(&self, world: &TurmoilWorld, author: usize, peer: usize) -> bool {
         let (faults, place) = (&world.liveness.faults, &world.places[peer]);
+        let are_current = [author, peer].into_iter().all(|node| world.run.plan.is_current(node));
         let (author, disk) = (world.places[author].keys().node(), place.disk());
         let sequence = |value: &[u8]| row::read_mark(value).ok().map(|(sequence, _)| sequence);
         self.rows.iter().all(|written| match written.table {
@@ -87,6 +92,7 @@ impl Change {
                 next.is_some_and(|((table, key), _)| *table == Table::Expiring && key.starts_with(id))
                     || place.config.without.entries.contains(&id[0])
             }
+            Table::Audit if are_current => disk.stored.rows.contains_key(&(Table::Audit, written.key.clone())),
             _ => true,
         })
     }
@@ -110,6 +116,10 @@ pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
     let (Some(wait), Some(timeout_ms)) = (parameters.get("wait"), timeout_ms) else { return Ok(()) };
     let checked = serde_json::from_slice(&reply.body).ok().context("without a receipt").and_then(|receipt| {
         check_holders(world, exchange, &receipt)?;
+        // A node hands over its audit log before the timeout begins.
+        if exchange.route().ends_with("/members/leave") {
+            return Ok(());
+        }
         check_counts(world, exchange, &receipt, wait)?;
         check_time(world, exchange, &receipt, timeout_ms)
     });
