@@ -309,6 +309,7 @@ pub enum Mutant {
     ProviderOutlivesRemoval,
     LaxerSettingWins,
     SecretFollowsServer,
+    DarkLogoIgnored,
     RemovedProviderKeepsSessions,
     SettingsAppliedOnlyLocally,
     // Declarative configuration.

@@ -583,7 +583,7 @@ fn suspended_provider_is_skipped() {
             settings.values.insert(key.into(), SettingValue::Text(value.into()));
         }
         settings.values.insert("allowed_groups".into(), SettingValue::List(vec![group.into()]));
-        SectionUpdate { section: section.clone(), settings, logo: None, based_on: None }
+        SectionUpdate { section: section.clone(), settings, logo: None, dark_logo: None, based_on: None }
     };
     cluster.run_ms(5_000);
     cluster.split(0, 1, true);

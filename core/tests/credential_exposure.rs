@@ -275,7 +275,7 @@ fn set_mail(cluster: &mut Cluster, place: usize, actor: Actor, key: &str, value:
     let based_on = cluster.nodes[place].view.section(&SectionName::Mail).map(|section| section.settings.clone());
     let mut settings = based_on.clone().unwrap_or_default();
     settings.values.insert(key.into(), SettingValue::Text(value.into()));
-    let updates = vec![SectionUpdate { section: SectionName::Mail, settings, logo: None, based_on }];
+    let updates = vec![SectionUpdate { section: SectionName::Mail, settings, logo: None, dark_logo: None, based_on }];
     cluster.ask(place, OnBehalfOf(actor, SaveSettings { updates, same_users: false })).expect("it is permitted");
 }
 

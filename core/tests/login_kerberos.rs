@@ -38,7 +38,7 @@ fn save(cluster: &mut Cluster, place: usize, values: &[(&str, &str)]) -> Result<
     let values = values.map(|(key, value)| ((*key).to_owned(), SettingValue::Text((*value).to_owned()))).collect();
     let (section, settings) = (SectionName::Directory, SectionSettings { values, ..SectionSettings::default() });
     let based_on = cluster.nodes[place].view.section(&section).map(|current| current.settings.clone());
-    let updates = vec![SectionUpdate { section, settings, logo: None, based_on }];
+    let updates = vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }];
     cluster.ask(place, SaveSettings { updates, same_users: true }).map_err(|refusal| match refusal {
         Refusal::Invalid(invalid) => invalid.field.into_owned(),
         other => panic!("{other:?}"),

@@ -38,7 +38,10 @@ fn provider(values: Value) -> SectionSettings {
 
 fn request(cluster: &Cluster, place: usize, section: SectionName, settings: SectionSettings) -> SaveSettings {
     let based_on = cluster.nodes[place].view.section(&section).map(|current| current.settings.clone());
-    SaveSettings { updates: vec![SectionUpdate { section, settings, logo: None, based_on }], same_users: false }
+    SaveSettings {
+        updates: vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }],
+        same_users: false,
+    }
 }
 
 /// Saves the provider `work`, confirming any change of its issuer.

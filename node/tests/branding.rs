@@ -2,9 +2,13 @@
 
 use std::path::Path;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
 use symbolon_server::config::{Accent, Settings, parse};
 use symbolon_server::setup::branding::{Logo, MAX_LOGO_BYTES};
 
+use crate::common::browser::html;
 use crate::common::{World, directory};
 
 const SVG: &str =
@@ -88,4 +92,56 @@ async fn without_a_look_there_is_none() {
     let world = World::plain().await;
     world.get("/ui/assets/logo").await.error(404, "not_found");
     world.get("/ui/assets/accent.css").await.error(404, "not_found");
+}
+
+fn svg(attributes: &str) -> Vec<u8> {
+    format!("<svg xmlns=\"http://www.w3.org/2000/svg\" {attributes}/>").into_bytes()
+}
+
+#[test]
+fn logo_is_a_wordmark_if_it_is_twice_as_wide_as_high() {
+    let png = |width: u32| [&b"\x89PNG\r\n\x1a\n\0\0\0\x0dIHDR"[..], &width.to_be_bytes(), &[0, 0, 0, 60]].concat();
+    for (image, expected) in [
+        (png(120), true),
+        (png(119), false),
+        (png(120)[..18].to_vec(), false),
+        (svg("width='300px' height='60'"), true),
+        (svg("width='100%' height='100%' viewBox='0, 0, 50.5, 10'"), true),
+        (svg("width='9mm' height='9mm' viewBox='0 0 50 10'"), false),
+        (svg("width='10mm' height='1cm'"), false),
+        (svg("viewBox='0 0 0 0'"), false),
+        (svg(""), false),
+    ] {
+        let logo = Logo::of(image).expect("an image");
+        assert_eq!(logo.is_wordmark, expected, "{logo:?}");
+    }
+}
+
+#[tokio::test]
+async fn dark_logo_replaces_the_backdrop_until_it_is_removed() {
+    const PAGES: &str = "/api/admin/settings/pages";
+    let world = World::member().await;
+    let patch = async |values: Value| world.json("PATCH", PAGES, Some(json!({ "values": values }))).await;
+    let page = async || html(&world.get("/ui/sign-in?to=/ui/account").await);
+    let [light, dark] = [svg("viewBox='0 0 5 1'"), svg("viewBox='0 0 10 2'")].map(|mut image| {
+        image.resize(symbolon_core::state::MAX_SITE_LOGO_BYTES, b' ');
+        image
+    });
+    patch(json!({ "logo": STANDARD.encode(&light), "dark_logo": STANDARD.encode(&dark) })).await.expect(200);
+    assert!(html(&patch(json!({ "dark_logo": "AAAA" })).await.expect(400)).contains("dark_logo: "));
+    patch(json!({ "name": "Acme" })).await.expect(200);
+    assert_eq!(world.get("/ui/assets/logo").await.expect(200).body, light);
+    assert_eq!(world.get("/ui/assets/dark-logo").await.expect(200).body, dark);
+    assert_eq!(world.json("GET", PAGES, None).await.json()["values"]["dark_logo"], STANDARD.encode(&dark));
+    let shown = page().await;
+    assert!(shown.contains("dark-logo") && shown.contains("\"vh\">Acme<") && !shown.contains("backdrop"), "{shown}");
+
+    patch(json!({ "dark_logo": null, "logo": STANDARD.encode(SVG) })).await.expect(200);
+    let shown = page().await;
+    assert!(!shown.contains("dark-logo") && shown.contains("<span>Acme<") && shown.contains("backdrop"), "{shown}");
+
+    patch(json!({ "dark_logo": STANDARD.encode(&dark) })).await.expect(200);
+    world.json("DELETE", PAGES, None).await;
+    patch(json!({ "name": "Acme" })).await.expect(200);
+    world.get("/ui/assets/dark-logo").await.error(404, "not_found");
 }

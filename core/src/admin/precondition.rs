@@ -49,10 +49,15 @@ impl Editable {
             Editable::Group(name) => json!([state.get::<Group>(name)?, state.group_name(name)]),
             Editable::Section(name) => match state.section(name) {
                 Some(section) => {
-                    let logo = state.site_logo().filter(|_| *name == SectionName::Pages);
-                    let logo = logo.map(|logo| blake3::hash(&logo.bytes).to_string());
+                    let images = state.section_images(name).into_iter();
+                    let images = Vec::from_iter(images.map(|(key, image)| (key, blake3::hash(image).to_string())));
                     let secret_names = Vec::from_iter(section.settings.secrets.keys());
-                    json!([minicbor::to_vec(&section.settings.values).ok(), secret_names, logo, section.is_contested])
+                    json!([
+                        minicbor::to_vec(&section.settings.values).ok(),
+                        secret_names,
+                        images,
+                        section.is_contested
+                    ])
                 }
                 None if matches!(name, SectionName::Upstream(_)) => return None,
                 None => Value::Null,

@@ -27,6 +27,8 @@ pub struct SectionUpdate {
     pub settings: SectionSettings,
     /// The logo. Only the section `pages` has one.
     pub logo: Option<SiteLogo>,
+    /// The logo for dark mode.
+    pub dark_logo: Option<SiteLogo>,
     /// The settings from which the new ones were derived. The update is refused if they are no longer current.
     pub based_on: Option<SectionSettings>,
 }
@@ -81,11 +83,13 @@ impl Decision for SaveSettings {
         let mut changes = Vec::new();
         for update in &self.updates {
             changes.extend(update.write(on.state, self.same_users)?);
-            if update.section == SectionName::Pages && update.logo.as_ref() != on.state.get(SiteLogo::ID) {
-                changes.push(match &update.logo {
-                    Some(logo) => Change::put(SiteLogo::ID, logo)?,
-                    None => Change::remove::<SiteLogo>(SiteLogo::ID),
-                });
+            for (id, logo) in [(SiteLogo::ID, &update.logo), (SiteLogo::DARK_ID, &update.dark_logo)] {
+                if update.section == SectionName::Pages && logo.as_ref() != on.state.get(id) {
+                    changes.push(match logo {
+                        Some(logo) => Change::put(id, logo)?,
+                        None => Change::remove::<SiteLogo>(id),
+                    });
+                }
             }
         }
         Ok(((), changes))
@@ -102,7 +106,7 @@ impl SectionUpdate {
         }
         let is_unchanged = match current {
             Some(current) => current.settings == self.settings && !current.is_contested,
-            None => self.settings == SectionSettings::default() && self.logo.is_none(),
+            None => self.settings == SectionSettings::default() && self.logo.is_none() && self.dark_logo.is_none(),
         };
         if is_unchanged {
             return Ok(None);
@@ -207,8 +211,11 @@ impl SectionUpdate {
         let values = values.filter(|key| old.values.get(*key) != new.values.get(*key));
         let secrets = old.secrets.keys().chain(new.secrets.keys());
         let secrets = secrets.filter(|key| old.secrets.get(*key) != new.secrets.get(*key));
-        let has_new_logo = self.section == SectionName::Pages && self.logo.as_ref() != before.site_logo();
-        values.chain(secrets).cloned().chain(has_new_logo.then(|| "logo".to_owned())).collect()
+        let logos =
+            [("logo", &self.logo, before.site_logo()), ("dark_logo", &self.dark_logo, before.dark_site_logo())];
+        let logos =
+            logos.into_iter().filter(|(_, new, old)| self.section == SectionName::Pages && new.as_ref() != *old);
+        values.chain(secrets).cloned().chain(logos.map(|(key, ..)| key.to_owned())).collect()
     }
 }
 
@@ -243,7 +250,7 @@ impl Decision for RemoveSettings {
         };
         let mut changes = vec![Change::put(section.to_string(), &removal)?];
         if *section == SectionName::Pages {
-            changes.push(Change::remove::<SiteLogo>(SiteLogo::ID));
+            changes.extend([SiteLogo::ID, SiteLogo::DARK_ID].map(Change::remove::<SiteLogo>));
         }
         if section.is_user_source() && !mutants::on(Mutant::RemovedProviderKeepsSessions) {
             let stored = state.stored_sections(section);

@@ -83,7 +83,7 @@ pub struct StoredSection {
     pub original_issuer: Option<String>,
 }
 
-/// The logo of the pages. Its cell has the ID [`SiteLogo::ID`].
+/// A logo of the pages. Its cell has the ID [`SiteLogo::ID`] or [`SiteLogo::DARK_ID`].
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(map)]
 pub struct SiteLogo {
@@ -260,8 +260,10 @@ impl Member for StoredSection {
 }
 
 impl SiteLogo {
-    /// The ID of the only cell of the collection.
+    /// The ID of the main logo's cell.
     pub const ID: &str = "pages";
+    /// The ID of the cell with the logo for dark mode.
+    pub const DARK_ID: &str = "pages.dark";
 }
 
 impl Member for SiteLogo {

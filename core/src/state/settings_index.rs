@@ -92,6 +92,19 @@ impl View {
         self.section(&SectionName::Pages).and_then(|_| self.get(SiteLogo::ID))
     }
 
+    /// Like [`View::site_logo`], for dark mode.
+    pub fn dark_site_logo(&self) -> Option<&SiteLogo> {
+        let id = if mutants::on(Mutant::DarkLogoIgnored) { SiteLogo::ID } else { SiteLogo::DARK_ID };
+        self.section(&SectionName::Pages).and_then(|_| self.get(id))
+    }
+
+    /// The images that the cluster stores for a section, with their keys.
+    pub fn section_images(&self, name: &SectionName) -> Vec<(&'static str, &[u8])> {
+        let logos = [("logo", self.site_logo()), ("dark_logo", self.dark_site_logo())];
+        let logos = logos.into_iter().filter(|_| *name == SectionName::Pages);
+        logos.filter_map(|(key, logo)| Some((key, &logo?.bytes[..]))).collect()
+    }
+
     /// Whether this node's configuration file or environment sets the section.
     pub fn is_overridden(&self, name: &SectionName) -> bool {
         let is_local = |name: &str| self.config.local_sections.contains_key(name);

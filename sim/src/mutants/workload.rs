@@ -99,6 +99,9 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(14))
         .does("An email is not sent again after a temporary failure.")
         .breaks(MAIL),
+    bug("dark-logo-ignored", Core(DarkLogoIgnored), ByTurmoilSeeds(0))
+        .does("Nodes serve the main logo in place of the logo for dark mode.")
+        .breaks("manual: dark mode shows the dark logo"),
     bug("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(94))
         .does("A consent is invalid if its node's clock is behind the app's creation.")
         .breaks(REVOCATION),

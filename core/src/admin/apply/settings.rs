@@ -29,8 +29,8 @@ pub(super) fn describe(state: &View, key: &str) -> Option<Fields> {
     }
     let name = SectionName::parse(key)?;
     let values = fields_of(&without_secrets(&state.section(&name)?.settings).describe()).into_iter();
-    let logo = state.site_logo().filter(|_| name == SectionName::Pages);
-    Some(values.chain(logo.map(|logo| ("logo".to_owned(), json!(STANDARD.encode(&logo.bytes))))).collect())
+    let images = state.section_images(&name).into_iter();
+    Some(values.chain(images.map(|(key, image)| (key.to_owned(), json!(STANDARD.encode(image))))).collect())
 }
 
 fn without_secrets(settings: &SectionSettings) -> StoredSection {

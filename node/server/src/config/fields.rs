@@ -21,7 +21,7 @@ const SECRETS: [(&str, &str); 5] = [
 ];
 
 /// The options that name a file, and whose key contains that file's content.
-const UPLOADS: [(&str, Upload, &str); 3] = [
+const UPLOADS: [(&str, Upload, &str); 4] = [
     (
         "mail.ca",
         Upload::Pem,
@@ -39,6 +39,7 @@ const UPLOADS: [(&str, Upload, &str); 3] = [
         Upload::Image,
         "Logo shown next to the site name: a PNG, JPEG, WebP or SVG image of at most 63 KiB, in base64.",
     ),
+    ("pages.dark_logo", Upload::Image, "Logo for dark mode, with the same limits as `pages.logo`."),
 ];
 
 /// The keys of the section `keycloak`, which a node's configuration cannot set: all nodes must use the same issuers.

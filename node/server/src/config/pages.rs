@@ -26,9 +26,20 @@ pub(super) const OPTIONS: &[Opt] = &[
         kind: OptionKind::Path,
         default: Some(""),
         meaning: "Logo shown next to the site name: a PNG, JPEG, WebP or SVG file of at most 64 KiB. It is \
-                  displayed 28 pixels high and at most 192 pixels wide.",
+                  displayed 28 pixels high and at most 176 pixels wide. A logo that is at least twice as wide as it \
+                  is high replaces the name.",
         set: |s, v| {
             s.pages_logo = v.maybe_path();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "pages.dark_logo",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "Logo for dark mode, with the same limits as `pages.logo`.",
+        set: |s, v| {
+            s.pages_dark_logo = v.maybe_path();
             Ok(())
         },
     },

@@ -380,7 +380,7 @@ texts! {
         lead, realms, realms_help, base_url, base_url_help
     }
     settings_site: SettingsSite {
-        lead, name, name_help, logo, logo_help, accent, accent_help, help, help_help
+        lead, name, name_help, logo, logo_help, dark_logo, dark_logo_help, accent, accent_help, help, help_help
     }
     settings_mail: SettingsMail {
         lead, server, server_help, from, from_help, user, user_help, password, password_help, ca, ca_help, plain,

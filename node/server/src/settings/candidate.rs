@@ -72,6 +72,7 @@ impl Candidate {
             }
             update.settings.values.clone_from(&stored.settings.values);
             update.logo = view.site_logo().filter(|_| *section == SectionName::Pages).cloned();
+            update.dark_logo = view.dark_site_logo().filter(|_| *section == SectionName::Pages).cloned();
         }
         apply(&mut update, values)?;
         if let Some(stored) = stored {
@@ -174,7 +175,13 @@ impl fmt::Debug for Candidate {
 }
 
 fn empty_update(section: &SectionName) -> SectionUpdate {
-    SectionUpdate { section: section.clone(), settings: SectionSettings::default(), logo: None, based_on: None }
+    SectionUpdate {
+        section: section.clone(),
+        settings: SectionSettings::default(),
+        logo: None,
+        dark_logo: None,
+        based_on: None,
+    }
 }
 
 /// Sets or clears each key in `values`, and normalizes the result.
@@ -187,9 +194,12 @@ fn apply(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result
             return Err(Invalid::new(key, format!("unknown key; valid keys are {keys}")));
         };
         settings.values.remove(key);
+        let image = if key == "dark_logo" { &mut update.dark_logo } else { &mut update.logo };
         match field.read(value).map_err(|problem| Invalid::new(field.key, problem))? {
-            Some(SettingValue::Text(text)) if field.upload == Some(Upload::Image) => update.logo = Some(logo(&text)?),
-            None if field.upload == Some(Upload::Image) => update.logo = None,
+            Some(SettingValue::Text(text)) if field.upload == Some(Upload::Image) => {
+                *image = Some(logo(field.key, &text)?)
+            }
+            None if field.upload == Some(Upload::Image) => *image = None,
             Some(SettingValue::Text(text)) if field.is_secret => drop(settings.secrets.insert(key.clone(), text)),
             Some(value) => drop(settings.values.insert(key.clone(), value)),
             None => {}
@@ -198,11 +208,11 @@ fn apply(update: &mut SectionUpdate, values: &BTreeMap<String, Value>) -> Result
     sections::normalize(&update.section, settings)
 }
 
-fn logo(base64: &str) -> Result<SiteLogo, Invalid> {
+fn logo(key: &'static str, base64: &str) -> Result<SiteLogo, Invalid> {
     let bytes = STANDARD.decode(base64.split_ascii_whitespace().collect::<String>());
-    let logo = SiteLogo { bytes: bytes.map_err(|_| Invalid::new("logo", "must be an image file in base64"))? };
-    logo.check()?;
-    Logo::parse(&logo.bytes, state::MAX_SITE_LOGO_BYTES).map_err(|problem| Invalid::new("logo", problem))?;
+    let logo = SiteLogo { bytes: bytes.map_err(|_| Invalid::new(key, "must be an image file in base64"))? };
+    logo.check().map_err(|invalid| Invalid::new(key, invalid.problem))?;
+    Logo::parse(&logo.bytes, state::MAX_SITE_LOGO_BYTES).map_err(|problem| Invalid::new(key, problem))?;
     Ok(logo)
 }
 
@@ -214,7 +224,9 @@ fn read_file(key: &str, path: &Path) -> Result<String, String> {
         return Err("is not a regular file".to_owned());
     }
     match key {
-        "logo" => Logo::read(path).map(|logo| STANDARD.encode(logo.bytes)).map_err(|problem| problem.to_string()),
+        "logo" | "dark_logo" => {
+            Logo::read(path).map(|logo| STANDARD.encode(logo.bytes)).map_err(|problem| problem.to_string())
+        }
         "ca" => {
             let mut text = String::new();
             let read = std::fs::File::open(path).and_then(|file| file.take(limit + 1).read_to_string(&mut text));

@@ -116,13 +116,14 @@ impl LiveSettings {
     pub fn branding(&self) -> Arc<Branding> {
         let view = self.handle.view();
         let Some(section) = view.applied_section(&SectionName::Pages) else { return self.own_branding.clone() };
-        let logo = view.site_logo().map(|logo| &logo.bytes[..]);
-        let has_this_logo = |branding: &Arc<Branding>| branding.logo.as_ref().map(|logo| &logo.bytes[..]) == logo;
-        self.branding.get(section, has_this_logo, || {
+        let has_these_logos =
+            |branding: &Arc<Branding>| branding.images() == view.section_images(&SectionName::Pages);
+        self.branding.get(section, has_these_logos, || {
             let parsed = parse(&SectionName::Pages, section).unwrap_or_else(|_| Settings::blank());
             Arc::new(Branding {
                 name: parsed.pages_name,
-                logo: logo.and_then(|bytes| Logo::of(bytes.to_vec()).ok()),
+                logo: view.site_logo().and_then(|logo| Logo::of(logo.bytes.clone()).ok()),
+                dark_logo: view.dark_site_logo().and_then(|logo| Logo::of(logo.bytes.clone()).ok()),
                 accent: parsed.pages_accent,
                 help: parsed.pages_help,
                 ..Branding::clone(&self.own_branding)

@@ -29,21 +29,21 @@ impl LiveSettings {
 
     /// Like [`Self::describe`], for a given state.
     pub(crate) fn describe_in(&self, view: &View, name: &SectionName) -> Option<SettingsSection> {
-        let (source, mut section, logo) = if view.is_overridden(name) {
+        let (source, mut section, images) = if view.is_overridden(name) {
             let local = self.node_settings().and_then(|node| node.local_sections().remove(name)).unwrap_or_default();
             let mut section = without_secrets(&local.settings);
             let secret_files = fields(name).into_iter().filter(|it| it.is_secret && local.files.contains_key(it.key));
             section.secrets.extend(secret_files.map(|field| field.key.to_owned()));
-            ("file", section, self.own_branding.logo.as_ref().map(|logo| &logo.bytes[..]))
+            ("file", section, self.own_branding.images())
         } else if let Some(stored) = view.section(name) {
-            ("cluster", without_secrets(&stored.settings), view.site_logo().map(|logo| &logo.bytes[..]))
+            ("cluster", without_secrets(&stored.settings), view.section_images(name))
         } else if let SectionName::Upstream(_) = name {
             return None;
         } else {
-            ("default", SettingsSection::default(), None)
+            ("default", SettingsSection::default(), Vec::new())
         };
-        if let Some(logo) = logo.filter(|_| *name == SectionName::Pages) {
-            section.values.insert("logo".to_owned(), Value::String(STANDARD.encode(logo)));
+        for (key, image) in images.into_iter().filter(|_| *name == SectionName::Pages) {
+            section.values.insert(key.to_owned(), Value::String(STANDARD.encode(image)));
         }
         let warnings = section_warnings(view, name).into_iter().map(|warning| warning.detail).collect();
         Some(SettingsSection { section: name.to_string(), source: source.to_owned(), warnings, ..section })

@@ -1,5 +1,6 @@
 //! The operator's branding of the pages for people: a name, a logo, a colour and further languages. All of it is checked when the node starts.
 
+mod shape;
 mod upload;
 
 use std::io::{Error, ErrorKind, Read};
@@ -21,6 +22,8 @@ pub struct Branding {
     pub name: String,
     /// A picture beside the name.
     pub logo: Option<Logo>,
+    /// The logo for dark mode.
+    pub dark_logo: Option<Logo>,
     /// The colour of the main button, of marks and of the focus.
     pub accent: Option<Accent>,
     /// The words of the pages.
@@ -38,6 +41,10 @@ pub struct Logo {
     /// The media type of the logo, detected from its content.
     pub content_type: &'static str,
     pub bytes: Bytes,
+    /// Whether the image is so wide that it presumably contains the site name.
+    pub is_wordmark: bool,
+    /// Whether it is an SVG image with its own colors for dark mode.
+    pub has_dark_style: bool,
 }
 
 /// The reason why a file of the branding cannot be used.
@@ -47,6 +54,8 @@ pub enum BrandingError {
     Logo { path: PathBuf, source: Error },
     #[error(transparent)]
     Texts(#[from] TextsError),
+    #[error("pages.dark_logo: {path}: {source}", path = path.display())]
+    DarkLogo { path: PathBuf, source: Error },
 }
 
 impl Branding {
@@ -55,20 +64,36 @@ impl Branding {
         let read =
             |path: &PathBuf| Logo::read(path).map_err(|source| BrandingError::Logo { path: path.clone(), source });
         let logo = settings.pages_logo.as_ref().map(read).transpose()?;
+        let read = |path: &PathBuf| {
+            Logo::read(path).map_err(|source| BrandingError::DarkLogo { path: path.clone(), source })
+        };
+        let dark_logo = settings.pages_dark_logo.as_ref().map(read).transpose()?;
         let languages = Languages::read(&settings.pages_texts)?;
         let (name, help) = (settings.pages_name.clone(), settings.pages_help.clone());
         Ok(Branding {
             name,
             logo,
+            dark_logo,
             accent: settings.pages_accent,
             languages,
             help,
             home: Deployment::of(&settings.file),
         })
     }
+
+    /// The logos, with their keys in the section `pages`.
+    pub(crate) fn images(&self) -> Vec<(&'static str, &[u8])> {
+        let logos = [("logo", self.logo.as_ref()), ("dark_logo", self.dark_logo.as_ref())];
+        logos.into_iter().filter_map(|(key, logo)| Some((key, &logo?.bytes[..]))).collect()
+    }
 }
 
 impl Logo {
+    fn new(content_type: &'static str, bytes: Vec<u8>) -> Logo {
+        let has_dark_style = std::str::from_utf8(&bytes).is_ok_and(|text| text.contains("prefers-color-scheme"));
+        Logo { content_type, is_wordmark: shape::is_wordmark(&bytes), has_dark_style, bytes: bytes.into() }
+    }
+
     /// Reads the file of a logo.
     ///
     /// # Errors
@@ -90,7 +115,7 @@ impl Logo {
         }
         let content_type =
             picture(&bytes).ok_or_else(|| wrong("is not a PNG, JPEG, WebP or SVG image".to_owned()))?;
-        Ok(Logo { content_type, bytes: bytes.into() })
+        Ok(Logo::new(content_type, bytes))
     }
 }
 

@@ -83,6 +83,7 @@ const PUBLIC: &[Row] = &[
     ("POST", "/api/gossip/pod", Peer, ""),
     ("GET", "/ui/assets/{=go.js}", Public, ""),
     ("GET", "/ui/assets/logo", Public, ""),
+    ("GET", "/ui/assets/dark-logo", Public, ""),
     ("GET", "/ui/assets/apps/{app}", Public, ""),
     ("GET", "/ui/assets/recipes/{=grafana}", Public, ""),
     ("GET", "/ui/assets/accent.css", Public, ""),

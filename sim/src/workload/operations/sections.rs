@@ -41,7 +41,7 @@ pub(super) async fn patch(admin: &Admin<'_>, name: &str, values: Value) -> Outco
             list => _ = settings.values.insert(key, SettingValue::List(serde_json::from_value(list)?)),
         }
     }
-    let updates = vec![SectionUpdate { section: section(name), settings, logo: None, based_on }];
+    let updates = vec![SectionUpdate { section: section(name), settings, logo: None, dark_logo: None, based_on }];
     let route = api(format!("PATCH settings/{name}"), json!({ "values": values }));
     admin.change(SaveSettings { updates, same_users: false }, route).await
 }

@@ -1,6 +1,6 @@
 //! Bodies, content types and query strings, each read once, within bounds and in bounded time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub(in crate::http) const MAX_FORM_BYTES: usize = 64 << 10;
 /// The maximum size of a form with a file. It far exceeds any accepted file, so that a form with an oversized file can
 /// be shown again with its input.
 const MAX_UPLOAD_BYTES: usize = 4 << 20;
-/// The maximum size of the other fields of such a form, which may include an earlier upload in Base64.
+/// The maximum size of the other fields of such a form, which may include two earlier uploads in Base64.
 const MAX_UPLOAD_TEXT_BYTES: usize = 256 << 10;
 /// A write concern waits at most this long.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -100,21 +100,29 @@ pub(in crate::http) async fn form(sent: Body) -> Result<FormFields, ApiError> {
 
 /// A form with at most one file, as `multipart/form-data`. A URL-encoded form is accepted as one without a file.
 pub(in crate::http) async fn upload(request: Request) -> Result<(FormFields, Option<Bytes>), ApiError> {
+    uploads(request).await.map(|(fields, files)| (fields, files.into_values().next()))
+}
+
+/// The files of a form, by the names of their fields.
+pub(in crate::http) type Files = BTreeMap<String, Bytes>;
+
+/// Like [`upload`], for a form with several files.
+pub(in crate::http) async fn uploads(request: Request) -> Result<(FormFields, Files), ApiError> {
     let content_type = request.headers().get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let Ok(boundary) = multer::parse_boundary(content_type.unwrap_or_default()) else {
-        return Ok((form(request.into_body()).await?, None));
+        return Ok((form(request.into_body()).await?, Files::new()));
     };
     let bytes = body(request.into_body(), MAX_UPLOAD_BYTES).await?;
     let mut parts = multer::Multipart::new(Body::from(bytes).into_data_stream(), boundary);
     let damaged = |problem| ApiError::new(400, "invalid", format!("the form data is malformed: {problem}"));
-    let (mut fields, mut file, mut text_bytes) = (Vec::new(), None, 0);
+    let (mut fields, mut files, mut text_bytes) = (Vec::new(), Files::new(), 0);
     while let Some(part) = parts.next_field().await.map_err(damaged)? {
+        let name = part.name().unwrap_or_default().to_owned();
         if part.file_name().is_some() {
             // Browsers send an empty part if no file was chosen.
-            file = Some(part.bytes().await.map_err(damaged)?).filter(|bytes| !bytes.is_empty()).or(file);
+            files.extend(Some((name, part.bytes().await.map_err(damaged)?)).filter(|(_, bytes)| !bytes.is_empty()));
             continue;
         }
-        let name = part.name().unwrap_or_default().to_owned();
         let value = Zeroizing::new(part.text().await.map_err(damaged)?);
         text_bytes += name.len() + value.len() + 1;
         if text_bytes > MAX_UPLOAD_TEXT_BYTES {
@@ -122,7 +130,7 @@ pub(in crate::http) async fn upload(request: Request) -> Result<(FormFields, Opt
         }
         fields.push((name, value));
     }
-    Ok((FormFields(fields), file))
+    Ok((FormFields(fields), files))
 }
 
 impl FormFields {

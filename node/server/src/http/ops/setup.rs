@@ -139,6 +139,7 @@ impl<'a> SetupRequest<'a> {
             host,
             name,
             has_logo: false,
+            logo_style: Default::default(),
             has_accent: false,
             root,
             has_passkeys: false,

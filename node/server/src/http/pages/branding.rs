@@ -16,22 +16,53 @@ use symbolon_core::state::SectionName;
 
 use crate::http::middleware::routing::{Routes, get};
 use crate::http::{ApiError, App};
+use crate::setup::branding::{Branding, Logo};
 
 /// The cache time is short, so that an operator who changes the logo sees it soon.
 const CACHED: &str = "public, max-age=300";
 
+/// How page headers show the site's logos.
+#[derive(Default)]
+pub(in crate::http) struct LogoStyle {
+    pub(super) has_dark_logo: bool,
+    pub(super) hides_name: bool,
+    /// Whether the logo needs a light background in dark mode.
+    pub(super) needs_backdrop: bool,
+}
+
+impl LogoStyle {
+    pub(super) fn of(branding: &Branding) -> LogoStyle {
+        let (logo, has_dark_logo) = (branding.logo.as_ref(), branding.dark_logo.is_some());
+        LogoStyle {
+            has_dark_logo,
+            hides_name: logo.is_some_and(|logo| logo.is_wordmark),
+            needs_backdrop: !has_dark_logo && logo.is_some_and(|logo| !logo.has_dark_style),
+        }
+    }
+}
+
 pub(in crate::http) fn routes() -> Routes {
-    Routes::new().route("/ui/assets/logo", get(logo)).route("/ui/assets/accent.css", get(accent))
+    Routes::new()
+        .route("/ui/assets/logo", get(logo))
+        .route("/ui/assets/dark-logo", get(dark_logo))
+        .route("/ui/assets/accent.css", get(accent))
 }
 
 async fn logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
-    let branding = app.branding();
-    let Some(logo) = &branding.logo else { return none() };
+    image(&app, &request, app.branding().logo.as_ref())
+}
+
+async fn dark_logo(State(app): State<Arc<App>>, request: HeaderMap) -> Response {
+    image(&app, &request, app.branding().dark_logo.as_ref())
+}
+
+fn image(app: &App, request: &HeaderMap, logo: Option<&Logo>) -> Response {
+    let Some(logo) = logo else { return none() };
     // Without this policy, an SVG that is opened as a page could run scripts in the origin of this server.
     let policy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; sandbox";
     let headers =
         [(CONTENT_TYPE, logo.content_type), (CONTENT_SECURITY_POLICY, policy), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
-    (headers, cached(&app, &request, logo.bytes.clone())).into_response()
+    (headers, cached(app, request, logo.bytes.clone())).into_response()
 }
 
 async fn accent(State(app): State<Arc<App>>, request: HeaderMap) -> Response {

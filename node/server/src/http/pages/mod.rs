@@ -9,6 +9,7 @@ use std::convert::Infallible;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use askama::Template;
 use axum::extract::FromRequestParts;
 use hyper::header::ACCEPT_LANGUAGE;
 use hyper::http::request::Parts;
@@ -17,6 +18,7 @@ use symbolon_core::login::webauthn::RelyingParty;
 use symbolon_core::oauth::Form;
 use symbolon_core::uri;
 
+use self::branding::LogoStyle;
 use self::names::Names;
 use super::App;
 use crate::i18n::{Languages, Texts, Words};
@@ -85,6 +87,7 @@ pub(super) struct Site {
     pub(super) name: String,
     /// Whether the operator gave a logo.
     pub(super) has_logo: bool,
+    pub(super) logo_style: LogoStyle,
     /// Whether the operator gave a colour.
     pub(super) has_accent: bool,
     /// The path of the issuer, which a proxy may take away before a request arrives here.
@@ -96,6 +99,13 @@ pub(super) struct Site {
     pub(super) names: Names,
 }
 
+/// The logo and the site name in a page's header.
+#[derive(Template)]
+#[template(path = "brand.html")]
+pub(super) struct Brand<'a> {
+    site: &'a Site,
+}
+
 impl Site {
     pub(super) fn new(app: &App, text: Arc<Texts>) -> Site {
         let issuer = &app.handle.view().config.issuer;
@@ -105,7 +115,12 @@ impl Site {
         let (has_logo, has_accent) = (branding.logo.is_some(), branding.accent.is_some());
         let (host, has_passkeys) = (host.to_owned(), RelyingParty::of(issuer).is_some());
         let help = helper(&branding.help);
-        Site { text, host, name, has_logo, has_accent, root, has_passkeys, help, names: Names::of(app) }
+        let logo_style = LogoStyle::of(&branding);
+        Site { text, host, name, has_logo, logo_style, has_accent, root, has_passkeys, help, names: Names::of(app) }
+    }
+
+    pub(super) fn brand(&self) -> Brand<'_> {
+        Brand { site: self }
     }
 
     /// The address of a page of ours.

@@ -36,7 +36,7 @@ impl Logo {
         if content_type == SVG {
             check_svg(text)?;
         }
-        Ok(Logo { content_type, bytes: bytes.to_vec().into() })
+        Ok(Logo::new(content_type, bytes.to_vec()))
     }
 
     /// The error for an image of more than `max_bytes`.

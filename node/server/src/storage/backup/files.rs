@@ -12,8 +12,17 @@ pub const IDENTITY: &str = "identity.key";
 pub const DATABASE: &str = "symbolon.db";
 
 /// Options that name files without secrets. The files of all other options count as private, also those of options that a later build adds.
-const OPEN: [&str; 8] =
-    ["users.file", "acme.ca", "gossip.ca", "mtls.ca", "mtls.revoked", "outgoing.ca", "directory.ca", "pages.logo"];
+const OPEN: [&str; 9] = [
+    "users.file",
+    "acme.ca",
+    "gossip.ca",
+    "mtls.ca",
+    "mtls.revoked",
+    "outgoing.ca",
+    "directory.ca",
+    "pages.logo",
+    "pages.dark_logo",
+];
 /// Options whose files are not backed up as such. The database and the identity are members of their own. The key of a protected identity is kept
 /// apart on purpose, and each pod gets a new token.
 const ELSEWHERE: [&str; 4] =

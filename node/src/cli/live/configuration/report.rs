@@ -42,7 +42,7 @@ pub(super) fn plan(name: &str, plan: &ConfigurationPlan) -> String {
 
 fn change(field: &str, values: &[Value]) -> String {
     let show = |value: &Value| match field {
-        "logo" => literal(value).chars().take(MAX_LOGO_CHARS).chain(['…']).collect(),
+        "logo" | "dark_logo" => literal(value).chars().take(MAX_LOGO_CHARS).chain(['…']).collect(),
         _ => literal(value),
     };
     match values {

@@ -14,7 +14,7 @@ use super::form::{Area, Control, Form};
 use crate::http::ApiError;
 use crate::http::console::Console;
 use crate::http::edit_form::Basis;
-use crate::http::middleware::read::FormFields;
+use crate::http::middleware::read::{Files, FormFields};
 use crate::setup::branding::Logo;
 
 /// The name of the field for a test email's recipient, or for a username to look up.
@@ -43,7 +43,7 @@ impl Draft {
     }
 
     /// Reads a submitted form. Values are validated when they are saved or tested.
-    pub(super) fn read(console: &Console, form: &Form, fields: &FormFields, file: Option<Bytes>) -> Draft {
+    pub(super) fn read(console: &Console, form: &Form, fields: &FormFields, files: &Files) -> Draft {
         let text = |name: &str| fields.get(name).unwrap_or_default().trim();
         let mut draft = Draft {
             same_users: fields.get("same_users").map(|_| true),
@@ -58,8 +58,8 @@ impl Draft {
                     draft.read_secret(console, form, key, fields);
                     continue;
                 }
-                Control::Image if !is_removed || file.is_some() => {
-                    draft.read_image(console, key, fields, file.clone());
+                Control::Image if !is_removed || files.contains_key(key) => {
+                    draft.read_image(console, key, fields, files.get(key).cloned());
                     continue;
                 }
                 Control::Secret | Control::Image => Value::Null,

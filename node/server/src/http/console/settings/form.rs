@@ -105,7 +105,7 @@ impl Form {
     /// The keys that most administrators need. All others are under "Advanced".
     fn common(&self) -> Vec<&'static str> {
         let endpoints: &[&str] = match (self.area, self.protocol.as_str()) {
-            (Area::Site, _) => return vec!["name", "logo", "accent", "help"],
+            (Area::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
             (Area::Keycloak, _) => return vec!["realms", "base_url"],
             (Area::Mail, _) => return vec!["server", "from", "user", "password"],
             (Area::Directory, _) => {

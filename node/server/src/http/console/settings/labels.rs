@@ -45,6 +45,7 @@ fn site<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
     Some(match key {
         "name" => [text.name(), text.name_help()],
         "logo" => [text.logo(), text.logo_help()],
+        "dark_logo" => [text.dark_logo(), text.dark_logo_help()],
         "accent" => [text.accent(), text.accent_help()],
         "help" => [text.help(), text.help_help()],
         _ => return None,

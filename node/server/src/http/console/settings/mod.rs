@@ -14,7 +14,6 @@ use std::sync::Arc;
 use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use hyper::body::Bytes;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
 use symbolon_core::admin::Editable;
 use symbolon_core::state::{MAX_SITE_LOGO_BYTES, View};
@@ -27,7 +26,7 @@ use crate::http::ApiError;
 use crate::http::admin::{self, Admin};
 use crate::http::console::routing::{Need, Routes, get};
 use crate::http::edit_form::{self, Edit};
-use crate::http::middleware::read::{self, FormFields, Wait};
+use crate::http::middleware::read::{self, Files, FormFields, Wait};
 use crate::settings::Mode;
 use crate::setup::branding::Logo;
 
@@ -39,10 +38,10 @@ pub(super) fn routes() -> Routes {
     let routes = areas.into_iter().fold(Routes::new(), |routes, area| {
         let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
         let submit = move |console: Console, request: Request| async move {
-            let upload = read::upload(request).await;
-            let (fields, file) = upload.map_err(|error| unread(&console, area, error))?;
+            let upload = read::uploads(request).await;
+            let (fields, files) = upload.map_err(|error| unread(&console, area, error))?;
             let form = Form::of(area).with_preset(fields.get("preset"));
-            submit(&console, &form, &fields, file).await
+            submit(&console, &form, &fields, &files).await
         };
         routes.route(area.path(), get(show, Need::VIEW.fresh()).post(submit, Need::CHANGE))
     });
@@ -64,7 +63,7 @@ fn stored(console: &Console, view: &View, form: &Form) -> Result<SettingsSection
     Ok(section)
 }
 
-/// The response to a request whose body could not be read. On the site's page, an oversized body is due to the logo.
+/// The response to a request whose body could not be read. On the site's page, an oversized body is due to a logo.
 fn unread(console: &Console, area: Area, error: ApiError) -> Response {
     let form = Form::of(area);
     if area != Area::Site || error.status != 413 {
@@ -92,13 +91,13 @@ async fn show(console: Console, form: Form, query: Option<String>) -> Page {
     Ok(page::render(&console, &form, &section, &draft, Outcome::None, &query))
 }
 
-async fn submit(console: &Console, form: &Form, fields: &FormFields, file: Option<Bytes>) -> Page {
+async fn submit(console: &Console, form: &Form, fields: &FormFields, files: &Files) -> Page {
     let object = form.section_name().map_or(Editable::Policies, Editable::Section);
     let snapshot = |view: &View| {
         let section = stored(console, view, form).ok().filter(|section| section.source != "file")?;
         Some(page::snapshot(&console.app.text, form, &section).confirming(secret_destinations(form, fields)))
     };
-    let respond = |edit| respond(console, form, file.clone(), edit);
+    let respond = |edit| respond(console, form, files, edit);
     Ok(edit_form::submit(&console.app, fields, object, snapshot, respond).await)
 }
 
@@ -109,9 +108,9 @@ fn secret_destinations(form: &Form, fields: &FormFields) -> Vec<&'static str> {
     secrets.filter_map(|spec| Some(form.section_name()?.secret_binding(spec.key))).flatten().copied().collect()
 }
 
-async fn respond(console: &Console, form: &Form, file: Option<Bytes>, edit: Arc<Edit>) -> Page {
+async fn respond(console: &Console, form: &Form, files: &Files, edit: Arc<Edit>) -> Page {
     let (section, fields) = (stored(console, &edit.view, form)?, &edit.form);
-    let mut draft = Draft::read(console, form, fields, file);
+    let mut draft = Draft::read(console, form, fields, files);
     draft.basis = edit.basis.clone();
     if section.source == "file" && fields.get("action") == Some("test") {
         // A read-only form submits no values. It is shown again with those of the file.

@@ -108,7 +108,8 @@ fn row(section: &SettingsSection) -> Option<ProviderRow<'_>> {
 async fn add(console: Console, request: Request) -> Page {
     let fields = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let text = |name| fields.get(name).unwrap_or_default();
-    super::submit(&console, &new_form(text("name"), text("type"), fields.get("preset")), &fields, None).await
+    super::submit(&console, &new_form(text("name"), text("type"), fields.get("preset")), &fields, &read::Files::new())
+        .await
 }
 
 /// The form of an existing provider.
@@ -125,5 +126,5 @@ async fn show(console: Console, Named(name): Named) -> Page {
 async fn edit(console: Console, Named(name): Named, request: Request) -> Page {
     let fields = read::form(request.into_body()).await.map_err(IntoResponse::into_response)?;
     let form = existing(&console, name).map_err(|missing| console.must_be_fresh().err().unwrap_or(missing))?;
-    super::submit(&console, &form, &fields, None).await
+    super::submit(&console, &form, &fields, &read::Files::new()).await
 }
