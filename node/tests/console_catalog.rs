@@ -18,6 +18,9 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
     let mut alice = Browser::new(&world);
     alice.password("alice").await;
     let catalog = html(&alice.get("/ui/apps/new").await.expect(200));
+    assert!(
+        catalog.find("id=\"protocols\"").expect("the protocols") < catalog.find("data-tested").expect("a recipe")
+    );
     for (name, recipe) in all_known() {
         let (_, entry) = catalog.split_once(&format!("?recipe={name}\"")).expect("every recipe is listed");
         let (is_tested, label) = marker(entry);

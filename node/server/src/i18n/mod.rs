@@ -503,7 +503,7 @@ texts! {
         no_such_kind, no_match(typed), no_match_lead, show_all, pages, page(number, count), before, next, people, last_sign_in
     }
     new_app: NewApp {
-        title, lead, find, no_recipe(typed), other, other_lead, other_go, connect(app), name, name_help, address,
+        title, lead, find, no_recipe(typed), other, other_lead, other_go, catalog, connect(app), name, name_help, address,
         address_help(app), addresses, addresses_help, group_of(role), group_help(about), who_help, who_help_roles, what, way_back,
         way_back_help, go, no_name, no_way_back, no_address(app), needed, exists(id), protocols
     }
