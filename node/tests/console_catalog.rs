@@ -47,3 +47,17 @@ async fn the_catalog_and_the_settings_page_distinguish_tested_recipes() {
         }
     }
 }
+
+#[tokio::test]
+async fn missing_ldap_listener_is_reported_once_above_the_settings() {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = World::of(directory(), &options).await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await;
+    let page = html(&alice.post("/ui/apps/new/protocol?kind=ldap", &[("name", "Mail")]).await.expect(200));
+    let (above, below) = page.split_once("ldaps://NODE").expect("a placeholder");
+    assert!(
+        above.contains("ldap.listen") && !below.contains("ldap.listen") && !page.contains("is connected"),
+        "{page}"
+    );
+}

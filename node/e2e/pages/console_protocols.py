@@ -24,7 +24,8 @@ def connect(stage: Stage, person: Person, name: str, protocol: str) -> None:
     """Submits the form, and checks the form, the settings and the app's page."""
     person.look(f"{protocol}-new")
     person.press("Connect")
-    person.see(f"{name} is connected")
+    # The node has no LDAP listener.
+    person.see(f"{name} was added, but cannot connect yet" if protocol == "ldap" else f"{name} is connected")
     person.look(f"{protocol}-connected")
     assert stage.node.run("app", "show", name)["protocol"] == protocol
     person.open(f"/ui/apps/{name}")

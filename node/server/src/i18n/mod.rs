@@ -512,7 +512,7 @@ texts! {
     }
     app_settings: AppSettings {
         title(app), connected(app), new_secret(app), lead, again_lead, once, once_lead, no_secret(link), or_as_variables,
-        or_as_compose, or_as_flags, or_as_file, or_as_format(format), formats, proxy_lead,
+        or_as_compose, or_as_flags, or_as_file, or_as_format(format), formats, proxy_lead, not_ready(app), placeholder_url,
         notes, role(group, about), needs(claim), needs_verified_email, private_authority(link), loopback(issuer, link), own_recipe(command), rule_kept, try_it, try_lead,
         open(app), did_it_work, not_you(app, link)
     }

@@ -13,6 +13,7 @@ const CA_FILE: &str = "/etc/ssl/symbolon-ca.pem";
 const SYSTEM_CA_FILE: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// The stand-in for the URLs while no node serves LDAP.
 const NO_URL: &str = "ldaps://NODE:6636";
+const NO_LISTENER: &str = "No node serves LDAP yet. Set ldap.listen on each node and restart it.";
 const USERS: &str = "(objectClass=inetOrgPerson)";
 const GROUPS: &str = "(objectClass=groupOfNames)";
 
@@ -49,9 +50,13 @@ impl ProtocolSetup for Setup {
         Ok(settings)
     }
 
+    fn prerequisite(&self, connection: &Connection<'_>) -> Option<&'static str> {
+        urls(connection).is_empty().then_some(NO_LISTENER)
+    }
+
     fn notes(&self, connection: &Connection<'_>, format: &str) -> Vec<String> {
         let notes = [
-            (urls(connection).is_empty(), "No node serves LDAP yet. Set ldap.listen on each node and restart it."),
+            (urls(connection).is_empty(), NO_LISTENER),
             (true, "Users with a second factor must create an app password on their account page."),
             (
                 format == "gitea",

@@ -50,6 +50,12 @@ pub trait ProtocolSetup: Sync {
     /// The settings cannot be written in this format.
     fn settings(&self, connection: &Connection<'_>, format: &str) -> Result<Vec<FilledSetting>, String>;
 
+    /// What the operator must do before the settings can work. It is also one of the [`ProtocolSetup::notes`], but
+    /// belongs above the settings.
+    fn prerequisite(&self, _connection: &Connection<'_>) -> Option<&'static str> {
+        None
+    }
+
     /// Sentences that are shown after the settings, such as limitations and next steps. The console translates those
     /// that have an entry in the message catalog.
     fn notes(&self, _connection: &Connection<'_>, _format: &str) -> Vec<String> {

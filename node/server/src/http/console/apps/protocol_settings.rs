@@ -22,6 +22,8 @@ pub(super) struct ProtocolSettings {
     pub(super) methods: Vec<SetupMethod>,
     /// The links to all formats, unless there is only one, or `methods` has them all.
     pub(super) links: Vec<FormatLink>,
+    /// What the operator must do before the settings can work.
+    pub(super) prerequisite: Option<Words<'static>>,
 }
 
 impl ProtocolSettings {
@@ -45,7 +47,8 @@ impl ProtocolSettings {
         };
         let has_links = !shows_secret && setup.formats().len() > 1;
         let links = setup.formats().iter().filter(|_| has_links).map(link).collect();
-        Some(ProtocolSettings { methods: methods.collect(), links })
+        let prerequisite = setup.prerequisite(&connection).map(|sentence| Words::with_code(&text.say(sentence)));
+        Some(ProtocolSettings { methods: methods.collect(), links, prerequisite })
     }
 }
 
@@ -66,10 +69,12 @@ fn method(
         Err(problem) => (Vec::new(), Some(words(&problem))),
     };
     settings.iter_mut().for_each(translate);
+    let mut notes = setup.notes(connection, format.name);
+    notes.retain(|note| Some(note.as_str()) != setup.prerequisite(connection));
     SetupMethod {
         title: Some(text.say(format.title).into_owned()),
         problem,
-        notes: setup.notes(connection, format.name).iter().map(|note| words(note)).collect(),
+        notes: notes.iter().map(|note| words(note)).collect(),
         ..SetupMethod::new(number, format.name, settings)
     }
 }

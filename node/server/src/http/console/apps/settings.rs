@@ -61,6 +61,8 @@ struct SettingsPage<'a> {
     beside: Vec<(&'a String, &'a String)>,
     /// The alternative ways to configure the app, the usual one first.
     ways: Vec<SetupMethod>,
+    /// What the operator must do before the settings can work.
+    prerequisite: Option<Words<'a>>,
     /// Why the app cannot sign anybody in with these settings.
     obstacle: Option<Words<'a>>,
     /// Says that the reader cannot try the app, since they may not use it.
@@ -206,10 +208,10 @@ fn oauth_ways(text: &Texts, source: &SettingsSource<'_>) -> Vec<SetupMethod> {
 pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>, query: &str) -> Response {
     let app = &console.app;
     shown.values.extend(private_ca(app, shown.client.protocol()).map(|text| ("ca".to_owned(), text)));
-    let (mut ways, formats) =
+    let (mut ways, formats, prerequisite) =
         match ProtocolSettings::of(console, view, &shown, &parameter(query, "as").unwrap_or_default()) {
-            Some(ProtocolSettings { methods, links }) => (methods, links),
-            None => (oauth_ways(&app.text, &shown), Vec::new()),
+            Some(ProtocolSettings { methods, links, prerequisite }) => (methods, links, prerequisite),
+            None => (oauth_ways(&app.text, &shown), Vec::new(), None),
         };
     let SettingsSource { id, client, values, occasion, mut notes, has_inherited_rule } = shown;
     notes.extend(std::mem::take(&mut ways[0].notes));
@@ -250,6 +252,7 @@ pub(super) fn show(console: &Console, view: &View, mut shown: SettingsSource<'_>
         secret_page,
         beside,
         ways,
+        prerequisite,
         obstacle,
         not_for_reader,
         notes,
