@@ -62,7 +62,10 @@ async fn an_invitation_leads_to_a_password_and_in() {
     Browser::new(&world).get(&link).await.expect(303);
     let mut late = Browser::new(&world);
     late.get(&link).await.expect(303);
-    assert!(html(&late.get("/ui/link").await.expect(410)).contains("This link is no longer valid"));
+    let contact = json!({ "values": { "help": "it@example.org" } });
+    world.json("PATCH", "/api/admin/settings/pages", Some(contact)).await.expect(200);
+    let page = html(&late.get("/ui/link").await.expect(410));
+    assert!(page.contains("This link is no longer valid") && page.contains("mailto:it@example.org"), "{page}");
     late.post("/ui/link", &[("new", GOOD)]).await.expect(410);
 
     // The audit trail records who made the link and who used it, but not its secret value.

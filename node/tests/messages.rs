@@ -269,6 +269,7 @@ const WITHOUT_A_LINE: &[&str] = &[
     "read_identity_provider",
     "read_invitation",
     "read_link",
+    "read_link_owner",
     "read_ticket",
     "remember_browser",
     "resume_enrolment",

@@ -5,6 +5,7 @@
 mod dependencies;
 pub(super) mod enrolment;
 mod forgotten;
+pub(super) mod owner;
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};

@@ -51,6 +51,7 @@ pub use enrolment::{
 };
 pub use kerberos::{KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault};
 pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
+pub use link::owner::ReadLinkOwner;
 pub use link::{
     AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,
     MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,

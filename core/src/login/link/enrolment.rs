@@ -10,7 +10,7 @@ use crate::login::{AccountFault, sealed};
 use crate::state::{DataKey, Enrolment, Permission, Sub, View};
 
 /// A separate label keeps these links from setting a password.
-const LABEL: &[u8] = b"symbolon enrolment link v1";
+pub(super) const LABEL: &[u8] = b"symbolon enrolment link v1";
 
 /// Makes an enrolment link. It is valid for as long as a reset link, and changes nothing.
 #[derive(Debug)]

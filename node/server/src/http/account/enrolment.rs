@@ -161,9 +161,10 @@ async fn open_link(app: Pages, peer: ConnectInfo<SocketAddr>, Named(value): Name
     // Some mail programs include the punctuation that follows a URL.
     let value = value.trim_matches(|char: char| !char.is_ascii_alphanumeric() && char != '-' && char != '_');
     let question = ReadEnrolmentLink { link: Zeroizing::new(value.to_owned()) };
-    let user = match app.ask(Visitor::in_browser(&app, peer.ip(), &headers).actor(), question, None).await {
+    let actor = Visitor::in_browser(&app, peer.ip(), &headers).actor();
+    let user = match app.ask(actor.clone(), question, None).await {
         Ok((Ok(user), _)) => user,
-        Ok((Err(fault), _)) => return link::closed(&app, &fault),
+        Ok((Err(fault), _)) => return link::refuse(&app, actor, value, &fault).await,
         Err(unavailable) => return not_now(&app, &unavailable.to_string()),
     };
     let mut response = render(&LinkPage { site: app.site(), user: &user });

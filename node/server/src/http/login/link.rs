@@ -11,10 +11,10 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::HeaderMap;
 use serde_json::json;
-use symbolon_core::ask::Question;
+use symbolon_core::ask::{Actor, Question};
 use symbolon_core::login::{
     AccountFault, AddPasskeyByLink, ContinueAfter, DemandSecondFactor, LinkFault, LinkPurpose, NewPasskeyByLink,
-    OpenLinkSession, OpenSession, Opened, ReadLink, Session, UseLink,
+    OpenLinkSession, OpenSession, Opened, ReadLink, ReadLinkOwner, Session, UseLink,
 };
 use symbolon_core::mutants::{self, Mutant};
 use zeroize::Zeroizing;
@@ -107,7 +107,7 @@ impl<'a> Holder<'a> {
         let question = ReadLink { link: link.clone(), session: session.clone() };
         let opened = match app.ask(visitor.actor(), question, None).await {
             Ok((Ok(opened), _)) => opened,
-            Ok((Err(fault), _)) => return Err(closed(app, &fault)),
+            Ok((Err(fault), _)) => return Err(refuse(app, visitor.actor(), &link, &fault).await),
             Err(unavailable) => return Err(in_a_moment(app, &unavailable.to_string())),
         };
         if let Some(refusal) = shown_user::refusal(app, shown, &opened.user) {
@@ -204,17 +204,30 @@ fn request_address(app: &Pages, onward: Option<Onward>) -> Option<String> {
     Some(app.site().at(&format!("/authorize?{request}")))
 }
 
-/// The page for a link that is not valid, with what its holder can do.
-pub(in crate::http) fn closed(app: &Pages, fault: &LinkFault) -> Response {
-    let (text, account) = (&app.text.link, app.site().at("/ui/account"));
-    match fault {
-        LinkFault::NotReady => in_a_moment(app, &fault.to_string()),
-        LinkFault::Damaged => stop(app, StatusCode::BAD_REQUEST, text.damaged(), text.damaged_lead()),
-        LinkFault::Ended => stop(app, StatusCode::GONE, text.ended(), text.ended_lead()),
-        LinkFault::Void | LinkFault::SecondFactorFirst | LinkFault::Account(_) => {
-            stop(app, StatusCode::GONE, text.used(), text.used_lead(account))
+/// Records an attempt to open an expired or invalidated link, and returns the page that explains the refusal.
+pub(in crate::http) async fn refuse(app: &Pages, actor: Actor, link: &str, fault: &LinkFault) -> Response {
+    if matches!(fault, LinkFault::Ended | LinkFault::Void) {
+        let question = ReadLinkOwner { link: Zeroizing::new(link.to_owned()) };
+        if let Ok((Ok(user), _)) = app.ask(actor.clone(), question, None).await {
+            app.note_refusal(&actor, UseLink::NAME, user, &fault.to_string());
         }
     }
+    closed(app, fault)
+}
+
+/// The page for a link that is not valid, with what its holder can do.
+fn closed(app: &Pages, fault: &LinkFault) -> Response {
+    let (text, site) = (&app.text.link, app.site());
+    let (status, headline, lead) = match fault {
+        LinkFault::NotReady => return in_a_moment(app, &fault.to_string()),
+        LinkFault::Damaged => (StatusCode::BAD_REQUEST, text.damaged(), text.damaged_lead()),
+        LinkFault::Ended => (StatusCode::GONE, text.ended(), text.ended_lead()),
+        LinkFault::Void | LinkFault::SecondFactorFirst | LinkFault::Account(_) => {
+            (StatusCode::GONE, text.used(), text.used_lead(site.at("/ui/account")))
+        }
+    };
+    let contact = (!site.help.is_empty()).then(|| app.text.forgot.ask(&site.help));
+    stop(app, status, headline, Words::joined([lead].into_iter().chain(contact), " "))
 }
 
 async fn show(app: Pages, ConnectInfo(peer): ConnectInfo<SocketAddr>, headers: HeaderMap) -> Response {

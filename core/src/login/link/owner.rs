@@ -1,0 +1,30 @@
+//! Identifies the user of a link that is no longer valid, for the audit log.
+
+use zeroize::Zeroizing;
+
+use super::{LABEL, Letter, LinkFault, enrolment, sealed};
+use crate::ask::{Context, Decided, Decision};
+
+/// Returns the login name for which an invitation, reset or enrollment link was created. It does not validate the
+/// link, so the result must neither grant access nor be shown to the visitor.
+pub struct ReadLinkOwner {
+    /// The link's encrypted value.
+    pub link: Zeroizing<String>,
+}
+
+impl Decision for ReadLinkOwner {
+    type Value = String;
+    type Fault = LinkFault;
+
+    const NAME: &'static str = "read_link_owner";
+
+    fn judge(&self, on: &Context<'_>) -> Decided<String, LinkFault> {
+        let decrypt = |label| sealed::show_value::<Letter>(on, label, &self.link).ok();
+        let letter = [LABEL, enrolment::LABEL].into_iter().find_map(decrypt).ok_or(LinkFault::Damaged)?;
+        // The attempt must not be attributed to a later user with the same name.
+        if on.state.user(&letter.user).is_some_and(|user| user.sub != letter.sub) {
+            return Err(LinkFault::Void.into());
+        }
+        Ok((letter.user, Vec::new()))
+    }
+}
