@@ -30,7 +30,7 @@ MUTANTS = --features symbolon-core/mutants,symbolon-sim/mutants
 RAFT = --manifest-path sim/engine/examples/raft/Cargo.toml
 
 # The suites of `make e2e`. Each is a script in node/e2e.
-SUITES = acme alerts apps availability browser clients debugger forward-auth helm kerberos keycloak ldap ldap-server lifecycle mcp migrate openapi packages porcupine proxies saml upgrade
+SUITES = acme alerts apps availability browser clients company debugger forward-auth helm kerberos keycloak ldap ldap-server lifecycle mcp migrate openapi packages porcupine proxies saml upgrade
 
 SIM = $(TARGET)/$(PROFILE:dev=debug)/symbolon-sim
 flag = $(if $(2),--$(1) $(2))

@@ -16,7 +16,8 @@ import tempfile
 import threading
 import time
 import traceback
-from http.client import HTTPConnection
+from contextlib import suppress
+from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl, urlencode, urlsplit
@@ -92,11 +93,11 @@ class Node:
             raise
 
     def wait(self):
-        for _ in range(200):
+        for _ in range(1200):
             if self.process.poll() is not None:
                 break
             try:
-                return urlopen(f"{self.origin}/readyz").close()
+                return urlopen(f"http://127.0.0.1:{self.port}/readyz").close()
             except OSError:
                 time.sleep(0.05)
         raise RuntimeError((self.directory / "log").read_text())
@@ -123,10 +124,12 @@ class Node:
 class NewServer(Node):
     """A server in an empty directory, which waits for somebody with its link."""
 
-    def __init__(self, symbolon, directory):
-        port = free_port()
+    def __init__(self, symbolon, directory, options=None):
+        self.port = port = free_port()
         self.symbolon, self.directory, self.origin = symbolon, Path(directory), f"http://localhost:{port}"
         settings = {"DIR": str(directory), "HTTP__PLAIN": "true", "HTTP__LISTEN": f"127.0.0.1:{port}"}
+        if options:
+            settings |= {"HTTP__ADDRESS": self.origin, **options}
         self.environment = {**os.environ, **{f"SYMBOLON_{name}": value for name, value in settings.items()}}
         self.log = open(self.directory.with_suffix(".log"), "w+")
         self.process = subprocess.Popen([symbolon, "serve"], env=self.environment, stdout=self.log, stderr=self.log)
@@ -195,15 +198,21 @@ class Passage(BaseHTTPRequestHandler):
         headers = {name: value for name, value in self.headers.items() if name.lower() not in ("host", "connection")}
         line.request(self.command, self.path, self.rfile.read(int(self.headers["content-length"] or 0)), headers)
         answer = line.getresponse()
-        text = answer.read()
+        is_stream = answer.getheader("content-type", "").startswith("text/event-stream")
+        text = b"" if is_stream else answer.read()
         self.send_response(answer.status)
         for name, value in answer.getheaders():
             if name.lower() not in ("referrer-policy", "content-length", "transfer-encoding", "connection"):
                 self.send_header(name, value)
         self.send_header("referrer-policy", "no-referrer")
-        self.send_header("content-length", str(len(text)))
-        self.end_headers()
-        self.wfile.write(text)
+        if not is_stream:
+            self.send_header("content-length", str(len(text)))
+        # The browser may leave the page, and the node may stop during a stream.
+        with suppress(OSError, HTTPException):
+            self.end_headers()
+            self.wfile.write(text)
+            while is_stream and (events := answer.read1()):
+                self.wfile.write(events)
         line.close()
 
     do_HEAD = do_POST = do_GET
@@ -302,6 +311,7 @@ class Person:
 
     def look(self, name):
         """Checks this page for everybody who may look at it."""
+        self.page.wait_for_load_state()
         name, size = name if self.scripts else f"{name}-plain", self.page.viewport_size
         for place, width in WIDTHS.items():
             self.page.set_viewport_size({"width": width, "height": 800})
@@ -382,8 +392,8 @@ class Stage:
         proxy.lead_to(*nodes)
         return nodes
 
-    def begin_new_server(self, name):
-        server = NewServer(self.symbolon, Path(self.directory.name) / name)
+    def begin_new_server(self, name, options=None):
+        server = NewServer(self.symbolon, Path(self.directory.name) / name, options)
         self.nodes.append(server)
         return server
 
@@ -393,13 +403,20 @@ class Stage:
 
     def play(self, scene):
         """Plays one scene, and tells how it went."""
+        has_passed = self.attempt(scene.title, lambda: scene.play(self))
+        for context in self.browser.contexts:
+            context.close()
+        return has_passed
+
+    def attempt(self, title, action):
+        """Runs an action, prints its failures, and returns whether it passed."""
         began, self.complaints = time.monotonic(), []
         try:
-            scene.play(self)
+            action()
         except Exception as error:
             last = traceback.extract_tb(error.__traceback__)
-            at = next((frame for frame in reversed(last) if Path(frame.filename).name.startswith(("scenes", "console"))), last[-1])
-            self.complain(f"line {at.lineno}, {at.line}: {str(error).strip().splitlines()[0]}")
+            at = next((frame for frame in reversed(last) if Path(frame.filename).name.startswith(("scenes", "console", "company_journey"))), last[-1])
+            self.complain(f"line {at.lineno}, {at.line}: {(str(error).strip() or repr(error)).splitlines()[0]}")
             for context in self.browser.contexts:
                 for page in context.pages:
                     try:
@@ -407,9 +424,7 @@ class Stage:
                     except PlaywrightError:
                         shown = "the page says nothing"
                     self.complain(f"at {page.url[:100]}: {' / '.join(shown.split(chr(10)))[:300]}")
-        for context in self.browser.contexts:
-            context.close()
-        print(f"{'FAILED' if self.complaints else 'ok    '} {scene.title} ({time.monotonic() - began:.1f} s)", flush=True)
+        print(f"{'FAILED' if self.complaints else 'ok    '} {title} ({time.monotonic() - began:.1f} s)", flush=True)
         for complaint in self.complaints:
             print(f"       {complaint}", flush=True)
         return not self.complaints
@@ -432,10 +447,10 @@ class Stage:
         asked |= {"code_challenge": CHALLENGE, "code_challenge_method": "S256"} | more
         return f"{self.node.origin}/authorize?{urlencode(asked)}"
 
-    def redeem(self, client, code):
+    def redeem(self, client, code, path="/back"):
         """Turns the code into tokens, as an app does."""
         form = {"grant_type": "authorization_code", "client_id": client, "code": code, "code_verifier": VERIFIER, "client_secret": self.secrets[client]}
-        return self.post("/token", {**form, "redirect_uri": f"{self.app.origin}/back"})
+        return self.post("/token", {**form, "redirect_uri": self.app.origin + path})
 
     def post(self, path, form):
         with urlopen(Request(self.node.origin + path, urlencode(form).encode())) as answer:
