@@ -250,6 +250,7 @@ pub enum Mutant {
     // Imports.
     ImportRestoresUser,
     ImportGrantsRole,
+    BulkInvitesTwice,
     ImportMergesSources,
     ImportEnablesUser,
     ImportDropsFactor,

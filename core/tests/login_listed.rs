@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use serde_json::json;
-use symbolon_core::admin::{AddUser, EndListedSession, EndSessions, Password};
+use symbolon_core::admin::{AddUser, EndListedSession, EndSessions, Password, UserStatus};
 use symbolon_core::ask::{Refusal, at_once};
 use symbolon_core::config::{Config, TokenConfig, Without};
 use symbolon_core::crdt::Entry;
@@ -132,6 +132,25 @@ fn a_session_leaves_the_list_when_it_expires() {
     assert!(has(second.session.sid) && !has(first.session.sid), "whoever writes clears up");
     cluster.run_ms(30 * 60_000);
     assert!(!cluster.nodes[0].view.entries.contains(&list), "nothing stays behind");
+}
+
+#[test]
+fn user_is_inactive_only_if_the_replicated_record_covers_the_period() {
+    let mut cluster = Cluster::of(2);
+    let is_inactive = |cluster: &Cluster, at: Wall| {
+        let view = &cluster.nodes[1].view;
+        Some(UserStatus::parse("inactive-30", view, at).ok()??.matches(view, "alice", at))
+    };
+    let due = cluster.now(0).wall.after(Duration::from_secs(30 * 24 * 3600 + 60));
+    assert_eq!(is_inactive(&cluster, due), None, "nothing is recorded");
+    let tokens = TokenConfig { session_ttl: Duration::from_secs(60), ..TokenConfig::default() };
+    cluster.reconfigure(0, Config { tokens, ..(*cluster.nodes[0].config).clone() });
+    sign_in(&mut cluster, 0);
+    cluster.run_ms(61 * 60_000);
+    assert_eq!((is_inactive(&cluster, cluster.now(1).wall), is_inactive(&cluster, due)), (None, Some(true)));
+    sign_in(&mut cluster, 0);
+    cluster.run_ms(30 * 60_000);
+    assert_eq!((cluster.nodes[1].view.last_sign_in("alice"), is_inactive(&cluster, due)), (None, Some(false)));
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod access;
 mod api_tokens;
 pub mod apply;
 mod authorize;
+mod bulk;
 mod clients;
 mod conflicts;
 mod factors;
@@ -27,6 +28,7 @@ mod rename;
 mod roles;
 mod sessions;
 mod settings;
+mod user_status;
 mod users;
 
 pub use access::{SetDenial, Verdict, Why};
@@ -36,6 +38,7 @@ pub use api_tokens::{
     api_token_id,
 };
 pub use authorize::{OnBehalfOf, Principal, RecheckOnBehalfOf, authorize};
+pub use bulk::{BulkEdit, BulkStep, selected_user};
 pub use clients::{CreateClient, CreateGiven, Created, DeleteClient, EditClient, Given, RotateSecret, new_client};
 pub use conflicts::ResolveConflict;
 pub use factors::ResetFactors;
@@ -61,6 +64,7 @@ pub use rename::{RenameGroup, RenameUser};
 pub use roles::SetRoleGroups;
 pub use sessions::{EndAppAccess, EndEverything, EndListedSession, EndSession, EndSessions};
 pub use settings::{RemoveSettings, SaveSettings, SectionUpdate};
+pub use user_status::UserStatus;
 pub(crate) use users::import_users;
 pub use users::{AddUser, DeleteUser, EditUser, Password, SetDisabled, UpdateUser, take_up};
 

@@ -14,8 +14,8 @@ use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
     AppPassword, CellId, Claimant, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
-    ImportedPassword, Member, Membership, Namespace, Origin, Profile, Sub, UpstreamIdentity, View, WriteKind, name,
-    status,
+    ImportedPassword, Member, Membership, Namespace, Origin, Profile, SentInvitation, Sub, UpstreamIdentity, View,
+    WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -259,6 +259,7 @@ impl Decision for DeleteUser {
         changes.extend(passwords.map(|id| Change::remove::<AppPassword>(&id)));
         changes.extend(on.state.alias_cells(Namespace::Users, &self.name).into_iter().map(Change::Remove));
         changes.extend(Change::revoke(Revocation::Names(&self.name), on.state));
+        changes.extend(Change::remove_if_present::<SentInvitation>(on.state, &self.name));
         let pending = on.state.value(EmailChange::COLLECTION, &self.name);
         changes.extend(pending.map(|_| Change::remove::<EmailChange>(&self.name)));
         let accounts = on.state.listed_accounts(&self.name).into_iter();
@@ -333,7 +334,7 @@ pub(crate) fn import_users<'a>(state: &View, users: impl Iterator<Item = &'a Sta
 
 /// A profile after some of its fields were changed. An e-mail address is checked when it is set, and never afterwards:
 /// addresses that are already stored stay. A new address or phone number is unverified, unless `fields` sets the flag.
-fn changed(former: &Profile, fields: &Json) -> Result<Profile, Invalid> {
+pub(super) fn changed(former: &Profile, fields: &Json) -> Result<Profile, Invalid> {
     let mut profile = Profile { sub: former.sub, ..patched("user", former, fields)? };
     profile.chosen_name = former.chosen_name.clone().filter(|_| profile.name == former.name);
     if profile.email != former.email {

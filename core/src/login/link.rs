@@ -1,11 +1,12 @@
 //! Links by which people get in: an invitation, or a new password for somebody who forgot theirs. A link holds an encrypted value, so any node
-//! accepts it, and nothing is stored. It replaces the password alone, and no second factor. Every change that is made through it writes a cutoff of
+//! accepts it, without a stored record. It replaces the password alone, and no second factor. Every change that is made through it writes a cutoff of
 //! the user, which voids this link and all others that they had.
 
 mod dependencies;
 pub(super) mod enrolment;
 mod forgotten;
 pub(super) mod owner;
+pub(super) mod pending;
 
 use minicbor::bytes::ByteVec;
 use minicbor::{Decode, Encode};
@@ -285,40 +286,42 @@ impl Letter {
             UnsealFault::Void => LinkFault::Damaged.into(),
             UnsealFault::Missing(thing) => Stop::Missing(view.newer(thing), LinkFault::Damaged),
         })?;
+        letter.validate(view, on.now.wall)?;
+        Ok(letter)
+    }
+
+    fn validate(&self, view: &View, now: Wall) -> Result<(), Stop<LinkFault>> {
         let missing = |key| Err(Stop::Missing(view.referenced(key), LinkFault::Void));
-        let is_maker_unchanged = match view.check(&letter, on.now.wall) {
+        let is_maker_unchanged = match view.check(self, now) {
             Ok(()) => true,
             Err(Rejection::CreatorChanged) => false,
             Err(Rejection::Unavailable) => return Err(LinkFault::NotReady.into()),
             Err(Rejection::Expired) => return Err(LinkFault::Ended.into()),
             // The user may have been added, or enabled again, on another node a moment ago.
             Err(Rejection::UnknownUser | Rejection::ReplacedUser | Rejection::DisabledUser) => {
-                return missing(DataKey::User(letter.user));
+                return missing(DataKey::User(self.user.clone()));
             }
             Err(Rejection::UnknownApiToken) => {
-                return missing(DataKey::ApiToken(letter.api_token().unwrap_or_default().to_owned()));
+                return missing(DataKey::ApiToken(self.api_token().unwrap_or_default().to_owned()));
             }
             Err(_) => return Err(LinkFault::Void.into()),
         };
-        letter.check_mailbox(view)?;
-        letter.check_api_token(view)?;
-        letter.judge_maker(on, is_maker_unchanged)?;
-        Ok(letter)
+        self.check_mailbox(view)?;
+        self.check_api_token(view)?;
+        self.judge_maker(view, now, is_maker_unchanged)
     }
 
     /// Checks that whoever made the link could still make it today.
-    fn judge_maker(&self, on: &Context<'_>, is_unchanged: bool) -> Result<(), Stop<LinkFault>> {
+    fn judge_maker(&self, view: &View, now: Wall, is_unchanged: bool) -> Result<(), Stop<LinkFault>> {
         match &self.maker {
             Maker::Operator => Ok(()),
-            Maker::Forgotten if may_help_themselves(on.state, &self.user) => Ok(()),
+            Maker::Forgotten if may_help_themselves(view, &self.user) => Ok(()),
             Maker::Forgotten => Err(LinkFault::Void.into()),
             Maker::Person { .. } if mutants::on(Mutant::LinkMakerUnjudged) => Ok(()),
-            Maker::Person { user, .. } if is_unchanged && on.state.may_let_in(user, &self.user) => Ok(()),
-            Maker::Person { .. } if on.now.wall.0 < self.made.0.saturating_add(NEWS_MS) => {
-                Err(LinkFault::NotReady.into())
-            }
+            Maker::Person { user, .. } if is_unchanged && view.may_let_in(user, &self.user) => Ok(()),
+            Maker::Person { .. } if now.0 < self.made.0.saturating_add(NEWS_MS) => Err(LinkFault::NotReady.into()),
             Maker::Person { user, .. } => {
-                Err(Stop::Missing(on.state.referenced(DataKey::User(user.clone())), LinkFault::Void))
+                Err(Stop::Missing(view.referenced(DataKey::User(user.clone())), LinkFault::Void))
             }
         }
     }
@@ -360,6 +363,10 @@ fn unrestricted(mut session: Session) -> Session {
 
 impl MakeLink {
     fn make(&self, on: &Context<'_>, mailed_to: Option<&str>) -> Decided<Option<Link>, Refusal> {
+        Ok((self.letter(on, mailed_to)?.seal(on), Vec::new()))
+    }
+
+    fn letter(&self, on: &Context<'_>, mailed_to: Option<&str>) -> Result<Letter, Stop<Refusal>> {
         let (view, name) = (on.state, self.user.as_str());
         let Some(user) = view.user(name) else {
             return Err(Stop::Missing(view.newer(DataKey::User(name.to_owned())), Refusal::not_found("user", name)));
@@ -388,7 +395,7 @@ impl MakeLink {
         match maker {
             Some(maker) => {
                 let letter = Letter::new(on, name, user.sub, self.purpose, maker, mailed_to);
-                Ok((letter.with_api_token(token.map(|token| &*token.id)).seal(on), Vec::new()))
+                Ok(letter.with_api_token(token.map(|token| &*token.id)))
             }
             None => refused(format!("only an administrator can create a link for {name}")),
         }

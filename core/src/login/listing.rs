@@ -31,9 +31,10 @@ impl Question for ListSession {
             (session.sid, listed.map_or(session.expires, |listed| listed.expires.max(session.expires)));
         let line = ListedSession { sid, since: session.authenticated, expires, browser: *browser, address: *address };
         let (entry, value) = (list_of(session.sub), line.write(&session.known));
-        Outcome::Done {
-            answer: (),
-            changes: vec![Change::Enter { entry, value, expiry: listed_until(expires), owner: None }],
-        }
+        let entries = [(entry, value, listed_until(expires))]
+            .into_iter()
+            .chain(on.state.sign_in_records(session.sub, on.now.wall));
+        let changes = entries.map(|(entry, value, expiry)| Change::Enter { entry, value, expiry, owner: None });
+        Outcome::Done { answer: (), changes: changes.collect() }
     }
 }

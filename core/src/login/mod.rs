@@ -52,6 +52,7 @@ pub use enrolment::{
 pub use kerberos::{KerberosFault, LogInWithKerberos, MayNegotiate, NegotiateToken, TokenFault};
 pub use link::enrolment::{MakeEnrolmentLink, ReadEnrolmentLink};
 pub use link::owner::ReadLinkOwner;
+pub use link::pending::{InvitationOutcome, InviteOnce, PendingInvitation, RecordDelivery, RecordInvitation};
 pub use link::{
     AddPasskeyByLink, ForgotPassword, ForgotPasswordForApp, Forgotten, Link, LinkFault, LinkPurpose, MakeLink,
     MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,

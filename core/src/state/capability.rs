@@ -24,6 +24,9 @@ impl Capability {
     /// The node enforces the policy `require_recent_sign_in`.
     pub const RECENT_SIGN_IN: Capability = Capability(25);
 
+    /// The node records the time of each user's last sign-in.
+    pub const SIGN_IN_TIMES: Capability = Capability(28);
+
     /// The node applies replicated settings.
     pub const SETTINGS: Capability = Capability(6);
 
@@ -80,6 +83,7 @@ impl Capability {
         Self::RECOVERY_MARK,
         Self::ISSUER_ARBITER,
         Self::SESSION_RENEWAL,
+        Self::SIGN_IN_TIMES,
         Self::FIELD_MERGE,
         Self::RECENT_SIGN_IN,
         Self::SETTINGS,

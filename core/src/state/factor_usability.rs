@@ -69,6 +69,12 @@ impl View {
         }
     }
 
+    /// Whether the user has two-factor authentication, or signs in only with passkeys, which verify their user.
+    pub fn signs_in_with_two_factors(&self, user: &str) -> bool {
+        self.has_second_factor(user)
+            || !self.has_password_or_linked_account(user) && !self.usable_passkeys(user).is_empty()
+    }
+
     fn has_password_or_linked_account(&self, user: &str) -> bool {
         self.credential(user).is_some() || !self.upstream_identities(user).is_empty()
     }

@@ -85,6 +85,11 @@ pub(super) fn exposure(state: &View, id: &str, _: Option<&Value>) -> &'static [P
     administrators_if(state.has_role(Exposure::user_of(id)))
 }
 
+/// A caller who may create a user's link may record it.
+pub(super) fn sent_invitation(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
+    if state.has_role(id) { ADMINISTRATORS } else { &[Permission::CreateLinks] }
+}
+
 pub(super) fn passkey(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     administrators_if(versions::<Passkey>(state, id, value).any(|passkey| state.has_role(&passkey.owner)))
 }

@@ -315,6 +315,11 @@ impl View {
         lines_of(list).filter_map(ListLine::read).map(|line| line.since).max()
     }
 
+    /// Whether one of the user's listed sessions or refresh tokens has not expired, even if it was revoked.
+    pub(crate) fn has_unexpired_listing(&self, user: &str, now: Wall) -> bool {
+        self.lines(user, BROWSER, now).chain(self.lines(user, APP, now)).next().is_some()
+    }
+
     /// A user's consent for an app, as an item in their list of connected apps.
     fn allowed(&self, user: &str, client: &str) -> Option<ListedApp> {
         let consent = self.consent(user, client)?;

@@ -82,6 +82,7 @@ pub const TABLE: &[Kind] = &[
     held::<EmailChange>(CommitE7f74b7, Account),
     held::<UserInvitation>(CommitE7f74b7, Ordinary),
     held::<InvitationUse>(CommitE7f74b7, Ordinary),
+    held::<super::SentInvitation>(Release::Current, By(guard::sent_invitation)),
     denials(status::INVITATIONS, "invitation_statuses", CommitE7f74b7, Ordinary),
     held::<Consent>(Commit12eaf8d, Ordinary),
     held::<McpServerMark>(CommitE7f74b7, Ordinary),

@@ -63,10 +63,12 @@ mod rotation;
 mod saml;
 mod scope;
 mod search;
+mod sent_invitation;
 mod session_clients;
 mod settings;
 mod settings_index;
 mod settings_merge;
+mod sign_in_times;
 mod site;
 pub mod status;
 mod subject_salt;
@@ -146,6 +148,7 @@ pub use rotation::{Rotation, TAG_BYTES};
 pub use saml::{AppCertificates, SAML_EXPIRY_WARNING, SamlCertificate};
 pub use scope::Scope;
 pub use search::PeopleSlice;
+pub use sent_invitation::{InvitationDelivery, SentInvitation};
 pub use session_clients::{MAX_SESSION_CLIENTS, SessionClients};
 pub use settings::{
     MAX_PROVIDERS, MAX_SITE_LOGO_BYTES, SectionName, SectionSettings, SettingValue, SiteLogo, StoredSection,

@@ -57,6 +57,7 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<ApiToken>,
     same::<UserInvitation>,
     same::<InvitationUse>,
+    same::<SentInvitation>,
     same::<ClusterPolicies>,
     same::<FilePolicyStart>,
     same::<Enrolments>,
@@ -171,6 +172,12 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
         of(&invitation(sub)),
+        of(&SentInvitation {
+            sub: Sub([1; 16]),
+            content: vec![0].into(),
+            delivery: InvitationDelivery::Failed,
+            problem: "550".into(),
+        }),
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());
