@@ -277,12 +277,24 @@ texts! {
         expiry(date), open, used_up, expired, revoked, invalidated, excess(name, count), created, copy_now, id,
         revoke(name), revoke_title(name), revoke_lead, revoke_final, revoke_button, was_revoked
     }
+    bulk: Bulk {
+        pending, not_set_up, invited, no_second_factor, inactive(days), inactive_lead, invited_on(date, status),
+        sort, by_username, by_name, by_oldest_sign_in, by_latest_sign_in, unsorted(count), partial(name),
+        interrupted, selection, select(name), select_all, action, group, apply_to_selected, apply_to_all,
+        none_selected, no_group, too_many(count), invite, resend, create_links, add_group, add_group_lead(group),
+        remove_group, remove_group_lead(group), disable, disable_lead, enable, enable_lead, export, update,
+        update_help, updates(count), differences, invitations, not_set_up_count(count), selected(count),
+        excluded(reason), confirm, in_progress, finished, progress(done, count), keep_open, deferred, go_on, stop,
+        retry, download, share_links, outcome, waiting, changed, skipped, failed, link_created, emailed, queued,
+        unconfirmed, expired, invalid, audit_emailed(person), audit_not_emailed(person),
+        audit_queued(person), audit_shown(person)
+    }
     import: Import {
         button, title, lead, file, limits(size, users, passwords), format(link), show_preview, no_file,
         too_large(size, users, passwords), expired, preview, preview_lead, has_errors, options,
         in_row(row, message), about(names, message), new_users, new_groups, skipped, imported_before(count),
         columns, column, imported_as, first_users, has_password, notes, join(groups), join_help, confirm,
-        other_file, nothing_new, complete, send_links, send_links_lead, links_are_mailed, no_mail(link)
+        other_file, nothing_new, complete, links_are_mailed, no_mail(link)
     }
     handed_out: HandedOut {
         title(name), copy_now, user_name, works, until(date), mailed_to, not_mailed, held_by, done, only_here(link), another,

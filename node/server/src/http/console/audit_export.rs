@@ -18,7 +18,7 @@ use crate::http::ApiError;
 use crate::http::console::routing::{Need, Routes, get};
 
 /// The byte order mark, which makes spreadsheets read the file as UTF-8.
-const MARK: &str = "\u{feff}";
+pub(super) const MARK: &str = "\u{feff}";
 /// Spreadsheets treat a cell as a formula if it starts with one of these characters, including the full-width forms.
 const FORMULA: [char; 11] = ['=', '+', '-', '@', '\t', '\r', '\n', '＝', '＋', '－', '＠'];
 /// The characters at which spreadsheets may start a new cell or row.
@@ -137,11 +137,15 @@ impl Export {
     }
 
     fn cells(&self, texts: impl IntoIterator<Item = String>) -> String {
-        let cells: Vec<String> = texts.into_iter().map(|text| cell(&text)).collect();
-        let language = &self.console.app.text.language;
-        let has_comma = WITH_COMMA.iter().any(|known| language.split('-').next() == Some(known));
-        cells.join(if has_comma { "," } else { ";" }) + "\r\n"
+        csv_row(&self.console.app.text.language, texts)
     }
+}
+
+/// One row, with the delimiter that spreadsheets in this language expect.
+pub(super) fn csv_row(language: &str, texts: impl IntoIterator<Item = String>) -> String {
+    let cells: Vec<String> = texts.into_iter().map(|text| cell(&text)).collect();
+    let has_comma = WITH_COMMA.iter().any(|known| language.split('-').next() == Some(known));
+    cells.join(if has_comma { "," } else { ";" }) + "\r\n"
 }
 
 /// Encodes a text as one CSV cell (RFC 4180). User input never becomes a formula, even if the spreadsheet expects

@@ -148,6 +148,7 @@ impl Teller<'_> {
             "edit_user" if deed.is_new => [done.person_added(who), not.person_changed(who)],
             "edit_user" | "sync_user" => [self.changed(deed, who), not.person_changed(who)],
             "delete_user" => [done.person_deleted(who), not.person_deleted(who)],
+            "deliver_invitation" => [self.invitation_delivery(deed, who), not.person_changed(who)],
             "reset_factors" => [done.factors_reset(who), not.factors_reset(who)],
             "upgrade_password" => [done.password_upgraded(who), not.person_changed(who)],
             "change_password" => [done.password_changed(who), not.password_changed(who)],
@@ -163,6 +164,15 @@ impl Teller<'_> {
             "untie_upstream" => [done.account_removed(who), not.account_removed(who)],
             _ => return None,
         })
+    }
+
+    fn invitation_delivery(&self, deed: &Deed<'_>, who: &Words<'_>) -> Words<'_> {
+        match deed.details["delivery"].as_str() {
+            Some("emailed") => self.text.bulk.audit_emailed(who),
+            Some("queued") => self.text.bulk.audit_queued(who),
+            Some("link") => self.text.bulk.audit_shown(who),
+            _ => self.text.bulk.audit_not_emailed(who),
+        }
     }
 
     /// The sentence about a new account, with the groups in which it begins.
