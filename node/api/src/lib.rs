@@ -16,6 +16,7 @@ pub mod api_tokens;
 pub mod app_passwords;
 pub mod audit;
 pub mod auth;
+pub mod bulk;
 pub mod clients;
 pub mod configuration;
 pub mod directory;

@@ -273,7 +273,7 @@ def import_csv(stage: Stage, person: Person) -> None:
     person.page.locator("[name=join]").check()
     person.press("Start the import")
     person.see("Import complete")
-    expect(person.page.locator("#links a")).to_have_text([user])
+    expect(person.page.locator("#invitations button")).to_be_visible()
     person.look("import-result")
     assert person.node.run("user", "show", user)["groups"] == [group]
 

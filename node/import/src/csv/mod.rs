@@ -5,11 +5,13 @@ mod row;
 mod table;
 #[cfg(test)]
 mod tests;
+mod update;
 
 use symbolon_api::import::Note;
 
 pub use self::columns::{Column, Field};
 use self::table::{Row, Table};
+pub use self::update::{take_updates, update_rows};
 use crate::collect::Collector;
 use crate::{File, Parsed, note, sniff, text};
 

@@ -96,6 +96,8 @@ impl ParsedRow {
             return Ok(());
         }
         check_value(field, column, value)?;
+        let unescaped = without_formula_escapes(value);
+        let value = if matches!(field, Field::Password | Field::PasswordHash) { value } else { unescaped.as_str() };
         let user = &mut self.user;
         let flag = || flag(value).ok_or_else(|| format!("the column \"{column}\" must be yes or no"));
         let status =
@@ -193,6 +195,21 @@ fn list(value: &str) -> Vec<String> {
     let split = |_| value.split([',', ';', '|', '\n', '\r']).map(str::to_owned).collect();
     let items: Vec<String> = serde_json::from_str(value).unwrap_or_else(split);
     items.iter().map(|item| trim(item)).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+}
+
+/// Removes the apostrophes that an export puts before a formula sign wherever a spreadsheet may start a cell.
+fn without_formula_escapes(value: &str) -> Zeroizing<String> {
+    let (mut text, mut may_start_cell) = (Zeroizing::new(String::with_capacity(value.len())), true);
+    for (at, char) in value.char_indices() {
+        if !(may_start_cell
+            && char == '\''
+            && value[at + 1..].starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']))
+        {
+            text.push(char);
+        }
+        may_start_cell = matches!(char, ',' | ';') || may_start_cell && matches!(char, ' ' | '"');
+    }
+    text
 }
 
 /// Removes `'…` and `="…"`, which stop a spreadsheet from reading digits as a number.

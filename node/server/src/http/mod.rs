@@ -59,6 +59,7 @@ use crate::setup::branding::Branding;
 use crate::telemetry::{Meters, Route};
 
 pub use admin::import_batches::{report_shared_emails, split_import};
+pub use console::users_csv;
 pub use error::ApiError;
 pub use operator::JUST_BEGUN;
 pub use setup::SetupResponder;

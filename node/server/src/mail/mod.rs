@@ -1,6 +1,7 @@
 //! Sends email through the operator's mail server. Mails are queued in memory, and each is tried a few times. Other
 //! modules decide who gets a mail.
 
+mod direct;
 pub mod message;
 mod oauth;
 mod smtp;

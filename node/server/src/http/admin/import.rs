@@ -80,7 +80,8 @@ pub(in crate::http) async fn run(
     }
     let mut report = ImportReport::default();
     for batch in batches {
-        report.add(write_batch(app, admin, batch, &Wait::default()).await?.0);
+        // Another node may receive the request that invites these users.
+        report.add(write_batch(app, admin, batch, &Wait::default().or_soon()).await?.0);
     }
     Ok(report)
 }

@@ -6,6 +6,7 @@ mod api_tokens;
 pub(super) mod app_passwords;
 mod audit;
 pub(super) mod bearer;
+pub(super) mod bulk;
 mod clients;
 pub(super) mod conditional;
 mod configuration;
@@ -80,6 +81,7 @@ fn declarations() -> Routes {
         .merge(groups::routes())
         .merge(names::routes())
         .merge(import::routes())
+        .merge(bulk::routes())
         .merge(invitations::routes())
         .merge(directory::routes())
         .merge(keys::routes())

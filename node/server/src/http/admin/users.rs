@@ -12,9 +12,9 @@ use symbolon_core::admin::{
 };
 use symbolon_core::ask::{Actor, Question, Receipt, Refusal, UserDenial};
 use symbolon_core::login::foreign_hash;
-use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, Weakness};
+use symbolon_core::login::{LinkPurpose, LoginFault, MakeLink, RecordInvitation, Weakness};
 use symbolon_core::state::name::new_login_name;
-use symbolon_core::state::{Namespace, Permission, Profile, View};
+use symbolon_core::state::{InvitationDelivery, Namespace, Permission, Profile, View};
 use symbolon_core::time::Wall;
 use zeroize::Zeroizing;
 
@@ -322,13 +322,15 @@ pub(in crate::http) async fn link_for(
     let actor = admin.0.clone();
     let question = || MakeLink { user: user.to_owned(), purpose, maker: actor.clone() };
     let subject = question().subject();
-    let (link, _) = change(app, admin, question(), &Wait::default()).await?;
+    let (link, _) = change(app, admin.clone(), question(), &Wait::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
     let is_helper = match &actor {
         Actor::ApiToken(token) => token.check(Permission::Change).is_err(),
         other => other.user().is_some_and(|maker| !app.handle.view().is_admin(maker)),
     };
-    let mailed_to = match app.address_for_links(user) {
+    let email = app.address_for_links(user);
+    let unsent = if by_mail && email.is_some() { InvitationDelivery::Failed } else { InvitationDelivery::Link };
+    let mailed_to = match email {
         Some(email) if is_helper => {
             let sent = app.mail_link_of_helper(question(), &email).await;
             sent.inspect_err(|error| app.note_refusal(&actor, MakeLink::NAME, subject.clone(), &error.message))?;
@@ -340,6 +342,14 @@ pub(in crate::http) async fn link_for(
     };
     app.note(&actor, MakeLink::NAME, subject);
     let address = Some(link.address).filter(|_| !is_helper || mailed_to.is_none());
+    if purpose == LinkPurpose::Invitation {
+        let delivery = if mailed_to.is_some() { InvitationDelivery::Queued } else { unsent };
+        let record = RecordInvitation { like: question(), address: mailed_to.clone(), delivery };
+        // The link is valid without its record.
+        if let Err(error) = change(app, admin, record, &Wait::default()).await {
+            tracing::warn!(error = error.message, "could not add an invitation to the pending invitations");
+        }
+    }
     Ok(MadeLink { address, expires: link.expires, mailed_to })
 }
 

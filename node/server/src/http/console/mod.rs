@@ -47,6 +47,7 @@ pub(super) use self::apps::Uses;
 pub(super) use self::cluster::Watch;
 use self::frame::{Frame, Here};
 pub(super) use self::people::Searches;
+pub use self::people::users_csv;
 pub(super) use self::zone::browser_zone;
 use super::App;
 use super::admin::{self, Admin, Need};

@@ -9,6 +9,9 @@ use axum::extract::{RawQuery, Request};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use symbolon_api::bulk::PlannedRow;
 use symbolon_api::import::{ImportOptions, Records};
 use symbolon_core::ask::{Context, Known, Unavailable};
 use symbolon_import::csv::{self, Column};
@@ -17,9 +20,11 @@ use zeroize::Zeroizing;
 
 use super::super::frame::{Frame, Here};
 use super::super::{Console, parameter};
+use super::bulk::{Job, MAX_JOB_USERS, invitations};
+use super::bulk_pages::InvitationOffer;
 use super::import_pages::{PreviewPage, ResultPage};
 use crate::http::ApiError;
-use crate::http::admin::{Admin, import};
+use crate::http::admin::{Admin, bulk, import};
 use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::{render, sign_in_for};
 use crate::http::middleware::read::{self, FormFields};
@@ -29,8 +34,8 @@ const PAGE: &str = "/ui/import";
 const MAX_FILE_BYTES: usize = 1 << 20;
 const MAX_USERS: usize = 10_000;
 const MAX_PASSWORDS: usize = 1000;
-/// The confirmation contains the file in Base64, and the names of existing groups.
-const MAX_CONFIRMATION_BYTES: usize = 2 * MAX_FILE_BYTES;
+/// The confirmation contains the file and the planned updates in Base64, and the names of existing groups.
+const MAX_CONFIRMATION_BYTES: usize = 6 * MAX_FILE_BYTES;
 /// Excel recognizes UTF-8 only by the byte order mark.
 const EXAMPLE: &str = concat!(
     "\u{feff}username,email,given_name,family_name,groups,disabled\r\n",
@@ -90,29 +95,47 @@ fn with_status(status: u16, page: &impl Template) -> Response {
 }
 
 async fn upload(console: &Console, request: Request) -> Result<Response, ApiError> {
-    let (_, file) = read::upload(request).await?;
+    let (form, file) = read::upload(request).await?;
     let file = file.ok_or_else(|| ApiError::new(400, "invalid", console.app.text.import.no_file().plain()))?;
-    preview(console, &file).await
+    preview(console, &file, form.get("update").is_some()).await
 }
 
-async fn preview(console: &Console, file: &[u8]) -> Result<Response, ApiError> {
+async fn preview(console: &Console, file: &[u8], updates_users: bool) -> Result<Response, ApiError> {
     let (parsed, columns) = parse(console, file).await?;
-    let mut page = PreviewPage::new(console.frame(Here::People, ""), columns);
+    let mut page = PreviewPage::new(console.frame(Here::People, ""), columns.clone());
     match parsed {
         Err(errors) => page.report.errors = errors,
-        Ok(source) => {
+        Ok(mut source) => {
+            let mut errors = Vec::new();
+            if updates_users {
+                let plan =
+                    bulk::plan(&console.app, csv::update_rows(&source.records, &columns, &options([]))).await?;
+                page.sealed_plan = Some(seal(console, "plan", &plan)?);
+                match csv::take_updates(&mut source.records, plan, &options([])) {
+                    Ok(updates) if updates.len() > MAX_JOB_USERS => {
+                        return Err(ApiError::new(
+                            400,
+                            "invalid",
+                            console.app.text.bulk.too_many(MAX_JOB_USERS).plain(),
+                        ));
+                    }
+                    Ok(updates) => page.updates = updates,
+                    Err(refused) => errors = refused,
+                }
+            }
             page.describe(&source);
             let admin = Admin::judged(&console.app, &console.session, PAGE)?;
             let groups = Records { groups: source.records.groups.clone(), ..Records::default() };
             page.existing_groups = import::plan(&console.app, &admin, groups, &options([])).await?.joinable_groups;
             let joining = options(page.existing_groups.clone());
             page.report = import::plan(&console.app, &admin, source.records, &joining).await?;
+            page.report.errors.extend(errors);
         }
     }
     if !page.report.errors.is_empty() {
         return Ok(with_status(400, &page));
     }
-    if page.report.has_changes {
+    if page.report.has_changes || !page.updates.is_empty() {
         let sealed = with_context(console, |on| console.session.seal_form_file(on, PAGE, file));
         page.sealed = Some(sealed.ok_or(Unavailable::Busy)?);
     }
@@ -123,8 +146,18 @@ async fn confirm(console: &Console, request: Request) -> Result<Response, ApiErr
     let form = FormFields::parse(&read::body(request.into_body(), MAX_CONFIRMATION_BYTES).await?)?;
     let sealed = form.get("upload").unwrap_or_default();
     let file = with_context(console, |on| console.session.open_form_file(on, PAGE, sealed));
-    let file = file.ok_or_else(|| ApiError::new(400, "invalid", console.app.text.import.expired().plain()))?;
-    let Ok(source) = parse(console, &file).await?.0 else { return preview(console, &file).await };
+    let expired = || ApiError::new(400, "invalid", console.app.text.import.expired().plain());
+    let (file, plan) = (file.ok_or_else(expired)?, form.get("plan"));
+    let Ok(mut source) = parse(console, &file).await?.0 else { return preview(console, &file, plan.is_some()).await };
+    // The previewed differences are applied, and not those to the current state.
+    let mut updates = Vec::new();
+    if let Some(sealed) = plan {
+        let plan =
+            open::<Vec<PlannedRow>>(console, "plan", sealed).filter(|plan| plan.len() == source.records.users.len());
+        updates =
+            csv::take_updates(&mut source.records, plan.ok_or_else(expired)?, &options([])).map_err(|_| expired())?;
+    }
+    let names = Vec::from_iter(source.records.users.iter().map(|user| user.name.clone()));
 
     // Users join only the existing groups that the administrator saw and accepted.
     let accepted: BTreeSet<String> =
@@ -132,12 +165,18 @@ async fn confirm(console: &Console, request: Request) -> Result<Response, ApiErr
     let admin = Admin::judged(&console.app, &console.session, PAGE)?;
     let report = import::run(&console.app, &admin, source.records, &options(accepted)).await?;
     if !report.errors.is_empty() {
-        let mut page = preview(console, &file).await?;
+        let mut page = preview(console, &file, plan.is_some()).await?;
         *page.status_mut() = StatusCode::BAD_REQUEST;
         return Ok(page);
     }
-    let has_mail = console.app.mailer.is_there();
-    Ok(render(&ResultPage { frame: console.frame(Here::People, ""), report, has_mail }))
+    let invitations = invitations(console, &names);
+    if !updates.is_empty() {
+        return Job { created: report.users.created, invitations, ..Job::new("update", updates) }
+            .advance(console)
+            .await;
+    }
+    let offer = InvitationOffer::new(console, &invitations)?;
+    Ok(render(&ResultPage { frame: console.frame(Here::People, ""), report, offer }))
 }
 
 async fn parse(console: &Console, bytes: &[u8]) -> Result<(Parsed, Vec<Column>), ApiError> {
@@ -162,6 +201,17 @@ async fn parse(console: &Console, bytes: &[u8]) -> Result<(Parsed, Vec<Column>),
 fn options(joined_groups: impl IntoIterator<Item = String>) -> ImportOptions {
     let map_groups = joined_groups.into_iter().map(|name| (name.clone(), name)).collect();
     ImportOptions { source: "csv".to_owned(), map_groups, ..ImportOptions::default() }
+}
+
+/// Encrypts a value that a form carries to any node, for this session and purpose.
+pub(super) fn seal(console: &Console, purpose: &str, value: &impl Serialize) -> Result<String, ApiError> {
+    let json = Zeroizing::new(serde_json::to_vec(value).expect("the keys of all maps are strings"));
+    Ok(with_context(console, |on| console.session.seal_form_file(on, purpose, &json)).ok_or(Unavailable::Busy)?)
+}
+
+/// Decrypts the result of [`seal`], unless it has expired.
+pub(super) fn open<T: DeserializeOwned>(console: &Console, purpose: &str, sealed: &str) -> Option<T> {
+    serde_json::from_slice(&with_context(console, |on| console.session.open_form_file(on, purpose, sealed))?).ok()
 }
 
 fn with_context<T>(console: &Console, action: impl FnOnce(&Context<'_>) -> T) -> T {

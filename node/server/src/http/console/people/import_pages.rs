@@ -1,23 +1,20 @@
 //! The preview and the result of a CSV import. Neither page contains a password or a hash.
 
-use std::collections::BTreeSet;
-
 use askama::Template;
 use serde_json::Value;
+use symbolon_api::bulk::BulkRequest;
 use symbolon_api::import::{ImportReport, ImportedUser, Note};
 use symbolon_import::Source;
 use symbolon_import::csv::{self, Column};
 
 use super::super::frame::Frame;
-use super::below;
+use super::bulk_pages::InvitationOffer;
 use crate::i18n::Words;
 
-/// The number of users in the preview.
+/// The number of users in the preview, and of names before a notice.
 const SHOWN_USERS: usize = 10;
-/// The maximum number of names in a list, and of columns in the preview.
+/// The maximum number of a user's groups, and of columns in the preview.
 const SHOWN_NAMES: usize = 50;
-/// The notices of users who cannot sign in yet.
-const NEED_A_LINK: [&str; 3] = ["needs_link", "password_lost", "no_password"];
 
 #[derive(Template)]
 #[template(path = "console/people/import-preview.html")]
@@ -32,6 +29,9 @@ pub(super) struct PreviewPage {
     pub(super) existing_groups: Vec<String>,
     /// The encrypted file, if there is something to confirm.
     pub(super) sealed: Option<String>,
+    /// The encrypted comparison with the existing users, if they are to be updated.
+    pub(super) sealed_plan: Option<String>,
+    pub(super) updates: Vec<BulkRequest>,
 }
 
 struct UserRow {
@@ -67,6 +67,8 @@ impl PreviewPage {
             report: ImportReport::default(),
             existing_groups: Vec::new(),
             sealed: None,
+            sealed_plan: None,
+            updates: Vec::new(),
         }
     }
 
@@ -105,42 +107,28 @@ impl PreviewPage {
 pub(super) struct ResultPage {
     pub(super) frame: Frame,
     pub(super) report: ImportReport,
-    pub(super) has_mail: bool,
+    pub(super) offer: Option<InvitationOffer>,
 }
 
 impl ResultPage {
     fn all_notes(&self) -> Vec<Words<'_>> {
         notices(&self.frame, &self.report)
     }
-
-    /// The enabled users who cannot sign in yet.
-    fn without_sign_in(&self) -> Vec<&str> {
-        let names = |codes: &[&str]| -> BTreeSet<&str> {
-            let notices = self.report.notices.iter().filter(|notice| codes.contains(&notice.code.as_str()));
-            notices.map(|notice| notice.name.as_str()).collect()
-        };
-        names(&NEED_A_LINK).difference(&names(&["disabled"])).copied().collect()
-    }
-
-    /// Links to the pages that create their links.
-    fn link_pages(&self) -> Words<'_> {
-        let link = |name: &str| Words::link(&self.frame.at(&format!("{}/link", below(name))), name);
-        shortened(&self.frame, &self.without_sign_in(), link)
-    }
 }
 
-/// Each distinct notice, after the names that it applies to.
+/// Each distinct notice, after the first names that it applies to. Users without a password get invitations instead.
 fn notices<'a>(frame: &'a Frame, report: &ImportReport) -> Vec<Words<'a>> {
     let line = |(message, names): (&str, Vec<&str>)| {
-        frame.text.import.about(shortened(frame, &names, Words::of), Words::with_code(&frame.text.say(message)))
+        let shown = Words::of(&names[..names.len().min(SHOWN_USERS)].join(", "));
+        let more = (names.len() > SHOWN_USERS).then(|| frame.text.people.more_groups(names.len() - SHOWN_USERS));
+        frame
+            .text
+            .import
+            .about(Words::joined([shown].into_iter().chain(more), " "), Words::with_code(&frame.text.say(message)))
     };
-    report.grouped_notices().into_iter().map(line).collect()
-}
-
-fn shortened(frame: &Frame, names: &[&str], show: impl Fn(&str) -> Words<'static>) -> Words<'static> {
-    let shown = Words::joined(names.iter().take(SHOWN_NAMES).map(|name| show(name)), ", ");
-    match names.len().saturating_sub(SHOWN_NAMES) {
-        0 => shown,
-        more => Words::joined([shown, frame.text.people.more_groups(more)], " "),
+    let mut notices = report.grouped_notices();
+    if let Some(notice) = report.notices.iter().find(|notice| notice.code == "no_password") {
+        notices.remove(notice.message.as_str());
     }
+    notices.into_iter().map(line).collect()
 }

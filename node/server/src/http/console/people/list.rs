@@ -1,27 +1,30 @@
-//! The list of people: found by the beginning of their user name, their name or their e-mail address, by group and by state; and whoever is signed in
-//! now.
-
-use std::sync::Arc;
+//! The list of users, with its filters and the form for bulk actions.
 
 use askama::Template;
 use axum::extract::RawQuery;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use symbolon_api::bulk::ORDERS;
+use symbolon_core::admin::UserStatus;
+use symbolon_core::login::PendingInvitation;
 use symbolon_core::state::name::form;
-use symbolon_core::state::{Group, Member, PeopleSlice, View};
+use symbolon_core::state::{Group, Member, View};
 
 use super::super::frame::{Frame, Here};
 use super::super::{Console, parameter};
+use super::bulk::checkbox_value;
+use super::bulk_pages::{ACTIONS, action_label, outcome_label};
+use super::filter::{MAX_EXAMINED, Matches, PeopleFilter, SIGNED_IN};
 use super::{called, in_address, page_of, ways_in, why};
 use crate::http::account::shown_day;
 use crate::http::login::people::render;
+use crate::http::middleware::read::FormFields;
 use crate::i18n::Words;
 
 /// People on one page.
 const PAGE: usize = 50;
 /// Groups that a line names.
 const NAMED_GROUPS: usize = 4;
-/// The value of the state filter in the URL that selects people who are signed in now.
-const SIGNED_IN: &str = "signed-in";
 /// Groups that a field proposes.
 pub(super) const PROPOSED_GROUPS: usize = 200;
 
@@ -40,22 +43,51 @@ struct ListPage<'a> {
     next: Option<String>,
     /// The link to the page that looks up a name in the directory, if no user here matches.
     in_directory: Option<String>,
+    /// Remarks on the search, each with the ID of its element.
+    notes: Vec<(&'static str, Words<'a>)>,
+    /// The refused form for a bulk action, and the reason.
+    form: &'a FormFields,
+    problem: String,
 }
 
+/// An option of a `select` element: its value, its label, and whether it is selected.
+type Choice<'a> = (&'static str, Words<'a>, bool);
+
 impl ListPage<'_> {
+    fn statuses(&self) -> Vec<Choice<'_>> {
+        let (text, bulk) = (&self.frame.text.people, &self.frame.text.bulk);
+        let label = |status| match status {
+            UserStatus::Active => text.active(),
+            UserStatus::Disabled => text.disabled(),
+            UserStatus::NotSetUp => bulk.not_set_up(),
+            UserStatus::Invited => bulk.invited(),
+            UserStatus::NoSecondFactor => bulk.no_second_factor(),
+            UserStatus::Inactive(days) => bulk.inactive(days.to_string()),
+        };
+        let mut all = vec![("", text.all())];
+        all.extend(UserStatus::ALL.map(|(name, status)| (name, label(status))));
+        all.extend(self.frame.is_admin.then(|| (SIGNED_IN, text.signed_in())));
+        all.into_iter().map(|(name, label)| (name, label, name == self.wanted.state)).collect()
+    }
+
+    fn orders(&self) -> Vec<Choice<'_>> {
+        let text = &self.frame.text.bulk;
+        let labels = [text.by_username(), text.by_name(), text.by_oldest_sign_in(), text.by_latest_sign_in()];
+        ORDERS.into_iter().zip(labels).map(|(name, label)| (name, label, name == self.wanted.sort)).collect()
+    }
+
+    fn actions(&self) -> Vec<Choice<'_>> {
+        ACTIONS.map(|name| (name, action_label(&self.frame.text, name), self.form.get("action") == Some(name))).into()
+    }
+
+    fn is_selected(&self, row: &PersonRow<'_>) -> bool {
+        self.form.all("user").any(|value| value == row.checkbox)
+    }
+
     /// The address of this page.
     fn here(&self) -> String {
         self.frame.at(&self.wanted.page_after(&self.wanted.after))
     }
-}
-
-/// Whom the list shows.
-#[derive(Default)]
-struct PeopleFilter {
-    typed: String,
-    group: String,
-    state: String,
-    after: String,
 }
 
 struct PersonRow<'a> {
@@ -67,73 +99,8 @@ struct PersonRow<'a> {
     ways_in: Vec<Words<'a>>,
     is_disabled: bool,
     last_sign_in: Option<Words<'a>>,
-}
-
-impl PeopleFilter {
-    /// Parses the filter from the query string. Helpers may not see who is signed in.
-    fn read(view: &View, query: &str, is_admin: bool) -> PeopleFilter {
-        let value = |name: &str| parameter(query, name).unwrap_or_default().trim().to_owned();
-        let state = Some(value("state")).filter(|state| is_admin || state != SIGNED_IN).unwrap_or_default();
-        PeopleFilter {
-            typed: value("q"),
-            group: view.group_key(&value("group")).to_owned(),
-            state,
-            after: value("after"),
-        }
-    }
-
-    fn is_everybody(&self) -> bool {
-        [&self.typed, &self.group, &self.state].into_iter().all(String::is_empty)
-    }
-
-    /// The matching people in one range of the list. The most selective filter drives the iteration.
-    fn find<'a>(&'a self, view: &'a View, part: &PeopleSlice) -> Box<dyn Iterator<Item = &'a str> + 'a> {
-        let (is_typed, wants_disabled) = (!self.typed.is_empty(), self.state == "disabled");
-        if self.group.is_empty() && !wants_disabled {
-            let found = view.users_called(&self.typed, part);
-            return Box::new(found.filter(move |user| self.state.is_empty() || !is_disabled(view, user)));
-        }
-        let some: Box<dyn Iterator<Item = &'a str> + 'a> = match self.group.is_empty() {
-            true => Box::new(view.disabled_users(part)),
-            false => Box::new(view.members_of(&self.group, part)),
-        };
-        let is_in_state = move |user: &str| self.state.is_empty() || is_disabled(view, user) == wants_disabled;
-        Box::new(some.filter(move |user| is_in_state(user) && (!is_typed || view.answers_to(user, &self.typed))))
-    }
-
-    /// The signed-in people in these ranges of the list; `None` while their index is being built.
-    async fn find_signed_in(&self, console: &Console, view: &View, parts: &[PeopleSlice]) -> Option<Vec<Arc<str>>> {
-        let (uses, now) = (&console.app.uses, console.app.now());
-        uses.begun(&console.app).await;
-        let is_wanted = |user: &str| {
-            is_in_one(parts, user)
-                && (self.group.is_empty() || view.is_member(user, &self.group))
-                && (self.typed.is_empty() || view.answers_to(user, &self.typed))
-        };
-        uses.with(&console.app, view, |index| index.signed_in((view, now), is_wanted, &self.after, PAGE + 1))
-    }
-
-    fn is_in(&self, state: &str) -> bool {
-        self.state == state
-    }
-
-    fn first(&self) -> String {
-        self.page_after("")
-    }
-
-    /// The address of the page after this person.
-    fn page_after(&self, last: &str) -> String {
-        let all = [("q", &*self.typed), ("group", &*self.group), ("state", &*self.state), ("after", last)];
-        let some: Vec<(&str, &str)> = all.into_iter().filter(|(_, value)| !value.is_empty()).collect();
-        format!("/ui/people?{}", serde_urlencoded::to_string(some).unwrap_or_default())
-    }
-}
-
-/// Whether a user falls into one of these sorted ranges of the list of people.
-fn is_in_one(parts: &[PeopleSlice], user: &str) -> bool {
-    let before = parts.partition_point(|part| *part.after < *user);
-    let part = before.checked_sub(1).and_then(|at| parts.get(at));
-    part.is_some_and(|part| part.until.as_ref().is_none_or(|until| **until >= *user))
+    invitation: Option<Words<'a>>,
+    checkbox: String,
 }
 
 /// The groups with a word that starts with the search text. Helpers may not list groups.
@@ -159,33 +126,53 @@ fn is_disabled(view: &View, name: &str) -> bool {
 }
 
 pub(super) async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
-    let query = query.unwrap_or_default();
-    let view = console.view();
-    let wanted = PeopleFilter::read(&view, &query, console.is_admin());
-    let parts = |after: &str| console.app.searches.parts(&console.app, &view, &wanted.typed, &wanted.group, after);
-    let found: Option<Vec<Arc<str>>> = match wanted.is_in(SIGNED_IN) {
-        // People who were added to the index after it was built are at its end, so all ranges are needed.
-        true => wanted.find_signed_in(&console, &view, &parts("")).await,
-        false => {
-            let parts = parts(&wanted.after);
-            let found = parts.iter().flat_map(|part| wanted.find(&view, part));
-            Some(found.take(PAGE + 1).map(Arc::from).collect())
-        }
+    page(&console, &query.unwrap_or_default(), &FormFields::default(), String::new()).await
+}
+
+/// Shows the list again, with the selection of a refused bulk action.
+pub(super) async fn refused(console: &Console, form: &FormFields, problem: String) -> Response {
+    (StatusCode::BAD_REQUEST, page(console, form.get("filter").unwrap_or_default(), form, problem).await)
+        .into_response()
+}
+
+async fn page(console: &Console, query: &str, form: &FormFields, problem: String) -> Response {
+    let (view, texts) = (console.view(), &*console.app.text);
+    let wanted = PeopleFilter::read(console, &view, query);
+    let mut notes = Vec::from_iter(parameter(query, "again").map(|_| ("interrupted", texts.bulk.interrupted())));
+    notes.extend(wanted.is_inactive().then(|| ("inactive", texts.bulk.inactive_lead())));
+    let sorted = if wanted.sort.is_empty() { None } else { wanted.sorted(console, &view) };
+    notes.extend(
+        (sorted.is_none() && !wanted.sort.is_empty()).then(|| ("unsorted", texts.bulk.unsorted(MAX_EXAMINED))),
+    );
+    let found = match sorted {
+        None if wanted.state == SIGNED_IN => wanted.signed_in(console, &view, PAGE + 1).await,
+        None => Some(wanted.scan(console, &view, &wanted.after, PAGE + 1)),
+        sorted => sorted,
     };
-    let (is_looking, found) = (found.is_none(), found.unwrap_or_default());
-    let next = found.get(PAGE).map(|_| wanted.page_after(&found[PAGE - 1]));
-    let people = found.iter().take(PAGE).map(|login_name| line(&console, &view, login_name)).collect();
-    let groups = view.all::<Group>("").map(|(name, _)| view.group_name(name)).take(PROPOSED_GROUPS).collect();
-    let frame = console.frame(Here::People, &query);
-    let called_groups = called_groups(&console, &view, &wanted);
-    let in_directory = why::can_ask_directory(&console, &view, &wanted.typed).then(|| why::page_of(&wanted.typed));
-    render(&ListPage { frame, wanted: &wanted, people, is_looking, groups, called_groups, next, in_directory })
+    let (is_looking, Matches { users, stopped_at }) = (found.is_none(), found.unwrap_or_default());
+    let stopped_at = stopped_at.filter(|_| users.len() <= PAGE);
+    notes.extend(stopped_at.as_ref().map(|last| ("partial", texts.bulk.partial(last))));
+    let last = users.get(PAGE).map(|_| &*users[PAGE - 1]).or(stopped_at.as_deref());
+    render(&ListPage {
+        frame: console.frame(Here::People, query),
+        wanted: &wanted,
+        people: users.iter().take(PAGE).map(|login_name| line(console, &view, login_name)).collect(),
+        is_looking,
+        groups: view.all::<Group>("").map(|(name, _)| view.group_name(name)).take(PROPOSED_GROUPS).collect(),
+        called_groups: called_groups(console, &view, &wanted),
+        next: last.map(|last| wanted.page_after(last)),
+        in_directory: why::can_ask_directory(console, &view, &wanted.typed).then(|| why::page_of(&wanted.typed)),
+        notes,
+        form,
+        problem: wanted.problem.as_ref().map_or(problem, |problem| texts.say(problem).into_owned()),
+    })
 }
 
 fn line<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> PersonRow<'a> {
     let mut groups: Vec<&str> = view.groups_of(login_name).map(|group| view.group_name(group)).collect();
     let more_groups = groups.len().saturating_sub(NAMED_GROUPS);
     groups.truncate(NAMED_GROUPS);
+    let texts = &*console.app.text;
     PersonRow {
         page: page_of(login_name),
         name: called(view, login_name),
@@ -194,6 +181,13 @@ fn line<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> Person
         more_groups,
         ways_in: ways_in(console, view, login_name),
         is_disabled: is_disabled(view, login_name),
-        last_sign_in: view.last_sign_in(login_name).map(|at| shown_day(&console.app.text, at)),
+        last_sign_in: view.last_recorded_sign_in(login_name).map(|at| shown_day(texts, at)),
+        invitation: PendingInvitation::of(view, login_name, console.app.now()).map(|pending| {
+            let status =
+                texts.bulk.invited_on(shown_day(texts, pending.created), outcome_label(texts, pending.status));
+            let problem = Some(&pending.record.problem).filter(|problem| !problem.is_empty());
+            Words::joined([status].into_iter().chain(problem.map(|problem| Words::of(&texts.say(problem)))), " · ")
+        }),
+        checkbox: checkbox_value(view, login_name),
     }
 }

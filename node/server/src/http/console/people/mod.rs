@@ -1,8 +1,12 @@
 //! The pages that find, invite, edit and disable people. Each destructive action has its own confirmation page.
 
 mod app_passwords;
+mod bulk;
+mod bulk_pages;
 mod edit;
 mod enrolment;
+mod export;
+mod filter;
 mod help;
 mod import;
 mod import_pages;
@@ -28,12 +32,14 @@ use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::sign_in_for;
 use crate::i18n::Words;
 
+pub use self::export::users_csv;
 pub(in crate::http) use self::index::Searches;
 pub(super) use self::meant::{UserMatch, meant};
 
 pub(super) fn routes() -> Routes {
     Routes::new()
         .route("/ui/people", get(list::list, Need::VIEW_USERS))
+        .merge(bulk::routes())
         .merge(import::routes())
         .merge(invitations::routes())
         .route("/ui/people/new", get(invite::ask, Need::VIEW.fresh()).post(invite::invite, Need::CHANGE))
