@@ -74,7 +74,7 @@ async fn file_is_imported_only_after_its_uploader_confirms_the_preview() {
     alice.get("/api/admin/users/eva").await.expect(404);
 
     let result = html(&alice.post(PAGE, &form).await.expect(200));
-    assert!(result.contains("/ui/people/uma/link") && !result.contains("/ui/people/eva/link"), "{result}");
+    assert!(result.contains("name=\"job\"") && !result.contains("<b>uma"), "{result}");
     assert!(!result.contains(PASSWORD) && !result.contains(HASH), "{result}");
     assert_eq!(alice.get("/api/admin/users/eva").await.expect(200).json()["groups"], json!(["crew", "staff"]));
     world.login("eva", PASSWORD).await.expect(200);

@@ -20,6 +20,7 @@ mod backup;
 mod backup_streams;
 mod branding;
 mod browser_sessions;
+mod bulk;
 mod certificate;
 mod certificate_errors;
 mod certificate_flaws;

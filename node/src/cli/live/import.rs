@@ -1,6 +1,7 @@
 //! `symbolon import`: reads another server's files, has the node plan every batch, and then writes them.
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IsTerminal, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,12 +10,16 @@ use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde::Deserialize;
 use serde_json::json;
+use symbolon_api::bulk::{BulkRequest, PlannedRow};
 use symbolon_api::error::ErrorBody;
-use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest};
+use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Records};
+use symbolon_core::state::name::form;
+use symbolon_import::csv::{self, Column};
 use symbolon_import::{File, MAX_BYTES, Parsed, Source};
 use symbolon_server::http::{report_shared_emails, split_import};
 use zeroize::Zeroizing;
 
+use super::bulk::{self, BulkRun};
 use super::edit::{self, Reads};
 use super::import_plan::{self, Plan};
 use super::import_realm::{REALMS, RealmArgs};
@@ -30,7 +35,13 @@ const PAUSE: Duration = Duration::from_millis(500);
 #[derive(Subcommand)]
 pub(in crate::cli) enum ImportCommand {
     /// Import users from a CSV file, as saved by a spreadsheet, Google Workspace or Entra ID.
-    Csv(ImportArgs),
+    Csv {
+        #[command(flatten)]
+        args: ImportArgs,
+        /// Also update the profiles and groups of existing users, and disable those that the file marks as disabled.
+        #[arg(long, conflicts_with_all = ["map_user", "skip_group"])]
+        update: bool,
+    },
     /// Import users, groups and clients from a Keycloak realm export.
     Keycloak {
         #[command(flatten)]
@@ -62,6 +73,12 @@ pub(in crate::cli) struct ImportArgs {
     /// Do not ask for confirmation. Required if standard input is not a terminal.
     #[arg(long, short)]
     yes: bool,
+    /// Afterwards, invite the users of the files who cannot sign in yet.
+    #[arg(long)]
+    invite: bool,
+    /// The columns of a CSV file that also updates existing users, once it is read.
+    #[arg(skip)]
+    update_columns: OnceCell<Vec<Column>>,
     /// Let the source's administrators become administrators here, and allow mappings to administrative groups.
     #[arg(long)]
     administrators: bool,
@@ -97,9 +114,20 @@ fn mapping(text: &str) -> Result<(String, String), String> {
 
 impl ImportCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
-        use symbolon_import::{authelia, csv, htpasswd, keycloak, ldif, pocket_id};
+        use symbolon_import::{authelia, htpasswd, keycloak, ldif, pocket_id};
         match self {
-            ImportCommand::Csv(args) => args.run(node, "csv", &csv::read, None).await,
+            ImportCommand::Csv { args, update: true } => {
+                if !matches!(&args.files[..], [file] if !file.is_dir()) {
+                    return Err(Failure::Usage("--update requires exactly one file".into()));
+                }
+                let read = |files: &[File]| {
+                    let (parsed, columns) = csv::read_with_columns(files);
+                    args.update_columns.get_or_init(|| columns);
+                    parsed
+                };
+                args.run(node, "csv", &read, None).await
+            }
+            ImportCommand::Csv { args, update: false } => args.run(node, "csv", &csv::read, None).await,
             ImportCommand::Keycloak { args, realm, realm_args } => {
                 let read = |files: &[File]| keycloak::read_realm(files, realm.as_deref());
                 args.run(node, "keycloak", &read, Some(realm_args)).await
@@ -114,7 +142,7 @@ impl ImportCommand {
 
 impl ImportArgs {
     async fn run(
-        self,
+        &self,
         node: &RemoteNode,
         format: &str,
         read: &dyn Fn(&[File]) -> Parsed,
@@ -132,9 +160,11 @@ impl ImportArgs {
         }
         let default = || realm.as_ref().map_or_else(|| format.to_owned(), |realm| format!("{format}/{realm}"));
         options.source = self.source.clone().unwrap_or_else(default);
+        let invitees = self.invitees(node, &records).await?;
+        let updates = self.take_updates(node, &mut records, &options).await?;
         let batches = split_import(records, &options).map_err(|errors| Plan::of_errors(errors).fail(node))?;
         let (report, batches) = plan(node, batches).await?;
-        let mut plan = Plan { report, notes, ..Plan::default() };
+        let mut plan = Plan { report, notes, updates, ..Plan::default() };
         let new_realm = match realm.zip(realm_args).filter(|_| plan.report.errors.is_empty()) {
             Some((realm, args)) => args.plan(node, realm, &mut plan).await?,
             None => None,
@@ -142,7 +172,8 @@ impl ImportArgs {
         if !plan.report.errors.is_empty() {
             return Err(plan.fail(node));
         }
-        let has_changes = plan.report.has_changes || new_realm.is_some();
+        let creates = plan.report.has_changes || new_realm.is_some();
+        let has_changes = creates || !plan.updates.is_empty() || self.invite;
         let is_asked = has_changes && !self.plan && !self.yes;
         match node.json {
             true if is_asked => eprint!("{}", plan.text()),
@@ -153,14 +184,75 @@ impl ImportArgs {
             let outcome = if has_changes { "nothing changed: this is only the plan" } else { import_plan::UNCHANGED };
             return plan.finish(node, outcome);
         }
-        if is_asked && !confirm::ask("Import?")? {
+        if is_asked && !confirm::ask(if self.invite { "Import and invite?" } else { "Import?" })? {
             return Err(Failure::Failed("canceled; nothing was changed".into()));
         }
-        let last = self.write(node, new_realm, &batches).await?;
-        let applied = applied(last, &self.wait)?;
-        plan.imported = true;
-        plan.finish(node, &format!("imported from {}{}", options.source, holders(node, &applied.receipt).await))?;
-        applied.replicated
+        let mut replicated = Ok(());
+        if creates {
+            let applied = applied(self.write(node, new_realm, &batches).await?, &self.wait)?;
+            if !node.json {
+                plan.finish(
+                    node,
+                    &format!("imported from {}{}", options.source, holders(node, &applied.receipt).await),
+                )?;
+            }
+            replicated = applied.replicated;
+        }
+        self.update_and_invite(node, Plan { imported: true, ..plan }, &invitees).await.and(replicated)
+    }
+
+    fn is_skipped(&self, name: &str) -> bool {
+        self.skip_user.iter().any(|skipped| form(skipped) == form(name))
+    }
+
+    /// The normalized names of the users whom `--invite` covers.
+    async fn invitees(&self, node: &RemoteNode, records: &Records) -> Result<BTreeSet<String>, Failure> {
+        if !self.invite {
+            return Ok(BTreeSet::new());
+        }
+        bulk::require_support(node).await?;
+        let mapped =
+            |name: String| self.map_user.iter().find(|(old, _)| form(old) == name).map_or(name, |(_, new)| form(new));
+        Ok(records
+            .users
+            .iter()
+            .filter(|user| !self.is_skipped(&user.name))
+            .map(|user| mapped(form(&user.name)))
+            .collect())
+    }
+
+    /// With `--update`, removes the existing users from the records, and returns their changes.
+    async fn take_updates(
+        &self,
+        node: &RemoteNode,
+        records: &mut Records,
+        options: &ImportOptions,
+    ) -> Result<Vec<BulkRequest>, Failure> {
+        let Some(columns) = self.update_columns.get() else { return Ok(Vec::new()) };
+        let mut planned = bulk::plan_updates(node, csv::update_rows(records, columns, options)).await?;
+        for (row, _) in planned.iter_mut().zip(&records.users).filter(|(_, user)| self.is_skipped(&user.name)) {
+            *row = PlannedRow::default();
+        }
+        csv::take_updates(records, planned, options).map_err(|errors| Plan::of_errors(errors).fail(node))
+    }
+
+    /// Completes a written import, and with `--json` prints the plan with the results.
+    async fn update_and_invite(
+        &self,
+        node: &RemoteNode,
+        mut plan: Plan,
+        invitees: &BTreeSet<String>,
+    ) -> Result<(), Failure> {
+        let mut run = BulkRun::new(node, &self.wait);
+        run.apply(&plan.updates).await?;
+        if self.invite {
+            run.apply(&bulk::invitations(node, invitees).await?).await?;
+        }
+        if node.json {
+            plan.results = std::mem::take(&mut run.results);
+            show::json(&json!(plan))?;
+        }
+        if self.invite || !plan.updates.is_empty() { run.finish() } else { Ok(()) }
     }
 
     /// The options, without the name of the source.

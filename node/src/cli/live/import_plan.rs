@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use serde_json::json;
+use serde_json::{Value, json};
+use symbolon_api::bulk::BulkRequest;
 use symbolon_api::import::{ImportCounts, ImportReport, Note};
 
 use super::reach::RemoteNode;
@@ -28,6 +29,12 @@ pub(super) struct Plan {
     pub realm_urls: Option<String>,
     /// Whether the plan was carried out.
     pub imported: bool,
+    /// The changes to existing users.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub updates: Vec<BulkRequest>,
+    /// The outcome of each update and invitation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub results: Vec<Value>,
 }
 
 impl Plan {
@@ -65,6 +72,9 @@ impl Plan {
             if kind == "users" || counts != ImportCounts::default() {
                 text += &format!("{kind:<6}{created:>8}{existing:>10}{already_imported:>18}{skipped:>9}\n");
             }
+        }
+        if !self.updates.is_empty() {
+            text += &format!("\nUsers to update: {}\n{}", self.updates.len(), super::bulk::describe(&self.updates));
         }
         if let Some(realm) = &self.realm_urls {
             text += &format!("\nAll nodes will serve Keycloak's URLs and issuer for the realm {realm:?}.\n");

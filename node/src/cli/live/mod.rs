@@ -5,6 +5,7 @@ mod api_tokens;
 mod app_passwords;
 mod apps;
 mod audit;
+mod bulk;
 mod changed;
 mod check;
 mod clients;

@@ -10,6 +10,7 @@ use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
 use super::app_passwords::AppPasswordCommand;
+use super::bulk::{BulkCommand, UserListArgs};
 use super::edit::Reads;
 use super::fields::Fields;
 use super::reach::{RemoteNode, segment};
@@ -19,8 +20,11 @@ use crate::cli::{Failure, ask_new_password, hash};
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum UserCommand {
-    /// List all users.
-    List,
+    /// List, filter or export users.
+    List(UserListArgs),
+    /// Invite, disable or enable many users, or change their groups.
+    #[command(subcommand)]
+    Bulk(BulkCommand),
     /// Show a user.
     Show {
         /// The username.
@@ -353,7 +357,10 @@ async fn print_link(node: &RemoteNode, endpoint: &str, note: &str, no_mail: bool
     show::line(&link)
 }
 
-async fn list(node: &RemoteNode) -> Result<(), Failure> {
+async fn list(node: &RemoteNode, args: UserListArgs) -> Result<(), Failure> {
+    if !args.is_empty() {
+        return args.run(node).await;
+    }
     let columns = [column("user", "username"), field("name"), field("email"), field("disabled"), field("groups")];
     names::show_list(node, all::<UserResponse>(node, "users").await?, &columns)
 }
@@ -367,7 +374,8 @@ impl UserCommand {
     pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
         let path = |name: &str| format!("/api/admin/users/{}", segment(name));
         match self {
-            UserCommand::List => list(node).await,
+            UserCommand::List(args) => list(node, args).await,
+            UserCommand::Bulk(command) => command.run(node).await,
             UserCommand::Show { name } => one::<UserResponse>(node, &path(&name)).await,
             UserCommand::Add { name, fields, profile, group, no_password, wait } => {
                 let mut body = new_user(&name, &profile.merge(fields)?, group)?;

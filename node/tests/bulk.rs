@@ -1,0 +1,162 @@
+//! Bulk actions in the console and the CLI: invitations, safeguards, filters, exports and updates from a file.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use serde_json::{Value, json};
+
+use crate::common::ahead::Ahead;
+use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::smtp::{Manners, PLAIN, Smtp};
+use crate::common::solo::Solo;
+use crate::common::{Gate, World, at, directory};
+
+const OPTIONS: [(&str, &str); 2] = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+
+async fn administrator(world: &World) -> Browser<'_> {
+    world.login("alice", "alice123").await.expect(200);
+    let mut browser = Browser::new(world);
+    browser.password("alice").await.expect(200);
+    browser
+}
+
+async fn import(alice: &mut Browser<'_>, file: &str) -> String {
+    let preview = html(&alice.upload("/ui/import", &[], file).await.expect(200));
+    html(&alice.post("/ui/import", &[("upload", &value(&preview, "upload"))]).await.expect(200))
+}
+
+/// Submits the job of a page, until it is finished or paused.
+async fn run(alice: &mut Browser<'_>, page: &str) -> String {
+    let mut page = page.to_owned();
+    loop {
+        page = html(&alice.post("/ui/bulk", &[("job", &value(&page, "job"))]).await.expect(200));
+        if !page.contains("data-continue=\"0\"") {
+            return page;
+        }
+    }
+}
+
+async fn confirmation(alice: &mut Browser<'_>, action: &str, group: &str, filter: &str) -> String {
+    let form = [("action", action), ("target", group), ("filter", filter), ("all", "yes")];
+    html(&alice.post("/ui/bulk", &form).await.expect(200))
+}
+
+fn outcomes(page: &str) -> Vec<&str> {
+    page.split("data-outcome=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect()
+}
+
+async fn user(world: &World, name: &str) -> Value {
+    world.json("GET", &format!("/api/admin/bulk/users?user={name}"), None).await.expect(200).json()["users"][0].take()
+}
+
+#[tokio::test]
+async fn invitations_pause_when_deferred_and_are_emailed_once() {
+    let dir = directory();
+    let mut server = Smtp::start(&dir.path().join("node/tls"), Manners { puts_off: 1, ..PLAIN }).await;
+    let url = server.url();
+    let mail = [("SYMBOLON_MAIL__SERVER", url.as_str()), ("SYMBOLON_MAIL__FROM", "login@example.org")];
+    let world = World::of(dir, &[OPTIONS, mail].concat()).await;
+    let mut alice = administrator(&world).await;
+    let imported = import(&mut alice, "username,email,disabled\neva,eva@example.org,no\nivo,,no\numa,,yes\n").await;
+    let paused = run(&mut alice, &imported).await;
+    assert_eq!(outcomes(&paused), ["deferred", ""]);
+    assert_eq!(user(&world, "eva").await["invitation"]["status"], "failed");
+    let finished = run(&mut alice, &paused).await;
+    assert_eq!((outcomes(&finished), finished.matches("/ui/link/").count()), (vec!["link", "emailed"], 1));
+    assert_eq!(outcomes(&run(&mut alice, &imported).await), ["link", "skipped"]);
+
+    let resend = confirmation(&mut alice, "resend", "", "state=invited&q=eva").await;
+    assert_eq!(outcomes(&run(&mut alice, &resend).await), ["emailed"]);
+    assert_eq!(outcomes(&run(&mut alice, &resend).await), ["skipped"]);
+
+    world.json("PATCH", "/api/admin/users/eva", Some(json!({ "email": "new@example.org" }))).await.expect(204);
+    assert_eq!(user(&world, "eva").await["invitation"]["status"], "invalid");
+    run(&mut alice, &imported).await;
+    for name in ["eva", "eva", "new"] {
+        assert_eq!(server.next().await.to, format!("TO:<{name}@example.org>"));
+    }
+    assert!(server.is_empty());
+}
+
+#[tokio::test]
+async fn changes_exclude_roles_and_recreated_users_and_links_require_a_recent_sign_in() {
+    let clock = Arc::new(Ahead::default());
+    let world = World::begin_on(directory(), &OPTIONS, Gate::default(), |ports| ports.clock = clock.clone()).await;
+    world.ready().await;
+    let mut alice = administrator(&world).await;
+    let imported = import(&mut alice, "username\neva\n").await;
+    let promote = confirmation(&mut alice, "add-group", "admins", "q=bob").await;
+    assert_eq!(outcomes(&run(&mut alice, &promote).await), ["failed"]);
+
+    let disable = confirmation(&mut alice, "disable", "", "").await;
+    world.json("DELETE", "/api/admin/users/eva", None).await.expect(204);
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    assert_eq!(outcomes(&run(&mut alice, &disable).await), ["failed", "failed", "changed"]);
+    assert_eq!(outcomes(&run(&mut alice, &disable).await), ["failed", "failed", "skipped"]);
+    assert_eq!(user(&world, "bob").await["disabled"], true);
+    for filter in ["state=unknown", "state=inactive-30", "q=nobody"] {
+        alice.post("/ui/bulk", &[("action", "disable"), ("filter", filter), ("all", "yes")]).await.expect(400);
+    }
+
+    clock.1.store(20, Ordering::SeqCst);
+    alice.post("/ui/bulk", &[("job", &value(&imported, "job"))]).await.expect(303);
+    let stale = alice.post("/ui/bulk", &[("action", "invite"), ("all", "yes")]).await.expect(303);
+    assert!(stale.header("location").starts_with("/ui/sign-in"));
+}
+
+#[tokio::test]
+async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differences() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    import(&mut alice, "username,name,phone,groups\neva,\"=1+1, @x\",+49 30,\"[\"\"a,-b\"\"]\"\nivo,Ivo,,\n").await;
+    let export = html(&alice.get("/ui/bulk/export").await.expect(200));
+    assert!(export.contains("\"'=1+1, '@x\""), "{export}");
+    let same = html(&alice.upload("/ui/import", &[("update", "yes")], &export).await.expect(200));
+    assert!(!same.contains("name=\"upload\""), "{same}");
+    for refused in ["groups\neva,admins", "groups\neva,Staff", "sub\neva,other", "name\neva,A\nEVA,B"] {
+        alice.upload("/ui/import", &[("update", "yes")], &format!("username,{refused}\n")).await.expect(400);
+    }
+
+    let file = "username,name,groups\neva,Eva,crew\nivo,Ivo Berg,\numa,Uma,crew\n";
+    let preview = html(&alice.upload("/ui/import", &[("update", "yes")], file).await.expect(200));
+    world.json("PATCH", "/api/admin/users/ivo", Some(json!({ "name": "Ivo Lund" }))).await.expect(204);
+    world.json("PUT", "/api/admin/users/eva/groups/staff", None).await.expect(204);
+    let (upload, plan) = (value(&preview, "upload"), value(&preview, "plan"));
+    let result = html(&alice.post("/ui/import", &[("upload", &upload), ("plan", &plan)]).await.expect(200));
+    assert_eq!(outcomes(&run(&mut alice, &result).await), ["failed", "changed"]);
+    assert_eq!(user(&world, "eva").await["groups"], json!(["crew", "staff"]));
+    assert_eq!(user(&world, "ivo").await["name"], "Ivo Lund");
+    assert_eq!(user(&world, "uma").await["groups"], json!(["crew"]));
+}
+
+#[tokio::test]
+async fn large_lists_are_searched_in_parts_and_exported_whole() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    let rows = String::from_iter((0..2500).map(|number| format!("u{number:04},N{}\n", 9999 - number)));
+    import(&mut alice, &format!("username,name\n{rows}")).await;
+    let part = html(&alice.get("/ui/people?state=invited&sort=name").await.expect(200));
+    assert!(part.contains("after=u2497") && part.contains("id=\"unsorted\""), "{part}");
+    let sorted = html(&alice.get("/ui/people?q=u&sort=name&after=u2450").await.expect(200));
+    assert!(sorted.contains("/ui/people/u2449\"") && sorted.contains("after=u2400"), "{sorted}");
+    assert_eq!(html(&alice.get("/ui/bulk/export?state=not-set-up").await.expect(200)).lines().count(), 2501);
+    alice.post("/ui/bulk", &[("action", "disable"), ("all", "yes")]).await.expect(400);
+}
+
+#[test]
+fn commands_invite_update_and_report_each_failure() {
+    let solo = Solo::start("");
+    let file = at(solo.dir.path(), "users.csv");
+    std::fs::write(&file, "username,name\neva,Eva\n").expect("a writable file");
+    assert_eq!(solo.tells(&["import", "csv", &file, "--invite", "--yes"], "")["results"][0]["outcome"], "link");
+    assert_eq!(solo.tells(&["user", "list", "--status", "invited"], "")[0]["username"], "eva");
+    solo.refuses(&["user", "bulk", "disable", "alice", "absent", "eva", "--yes"]);
+    assert_eq!(solo.runs(&["user", "bulk", "disable", "", "--yes"], "").status.code(), Some(2));
+
+    std::fs::write(&file, "username,name,disabled\neva,Eva Berg,no\n").expect("a writable file");
+    for (flag, name) in [("--plan", "Eva"), ("--yes", "Eva Berg")] {
+        assert_eq!(solo.tells(&["import", "csv", &file, "--update", flag], "")["updates"][0]["username"], "eva");
+        let disabled = solo.tells(&["user", "list", "--status", "disabled"], "");
+        assert_eq!((&disabled[0]["name"], &disabled[1]), (&json!(name), &Value::Null));
+    }
+}
