@@ -102,6 +102,9 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("dark-logo-ignored", Core(DarkLogoIgnored), ByTurmoilSeeds(0))
         .does("Nodes serve the main logo in place of the logo for dark mode.")
         .breaks("manual: dark mode shows the dark logo"),
+    bug("bulk-invites-twice", Core(BulkInvitesTwice), ByTurmoilSeeds(14))
+        .does("A repeated bulk invitation sends a second email.")
+        .breaks("manual: a repeated bulk action skips the completed users"),
     bug("consent-compares-clocks", Core(ConsentComparesClocks), BySeeds(94))
         .does("A consent is invalid if its node's clock is behind the app's creation.")
         .breaks(REVOCATION),

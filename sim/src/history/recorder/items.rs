@@ -33,6 +33,10 @@ pub(super) fn wrote(recorder: &mut Recorder, node: usize, rows: &[Row]) {
     for row in rows.iter().filter(|row| row.table == Table::Expiring) {
         let entry = row.value.as_deref().and_then(|value| row::read_entry(&row.key, value).ok());
         let Some((kind, entry, _, value)) = entry else { continue };
+        // A sign-in time is a list with only a timestamp. It accompanies the session's own list.
+        if kind == EntryKind::LISTED && value.bytes().len() == size_of::<u32>() {
+            continue;
+        }
         let entry = EntryId::new(kind, entry);
         // A cutoff's value also contains dots that other nodes wrote. Only the dots of this node are new items.
         let is_own = |one: &Spreading| match one {

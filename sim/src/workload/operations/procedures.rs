@@ -91,6 +91,7 @@ procedures! {
     "replace-app" "an administrator rotates an app's secret and recreates the app",
     "search-audit-log" "an administrator filters and exports the audit log",
     "repeat-import" "an administrator repeats an import after local changes",
+    "manage-in-bulk" "an administrator invites, exports and disables users in bulk",
     "import-hashes" "an administrator imports hashes, and their first use upgrades them",
     "keep-manual-edits" "a pipeline applies a configuration after an administrator's changes",
     "adopt-objects" "two configurations adopt, move and remove objects",
