@@ -24,6 +24,10 @@ impl Replica {
                 self.impersonated(from, "changes");
             } else if !mutants::on(Mutant::ImpostorUnheard) {
                 let ops = if seq == MAX_SEQ { 1 } else { seq - held.get(replica) };
+                // The gap of a marked database was recorded at boot.
+                if self.gossip.stats.restored_ops == 0 && self.recovery.mark().is_none() {
+                    self.record_audit_gap("detect_rollback");
+                }
                 self.gossip.stats.restored_ops += ops;
                 self.journal.hold(Held::Note(Fact::Restored { from, ops }));
             }

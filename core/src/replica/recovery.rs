@@ -18,9 +18,19 @@ impl Replica {
             self.begin_from_backup(made, is_alone);
         }
         if let Some(cause) = self.recovery.mark() {
+            // Only the first boot after the loss finds no record of this node.
+            if cause == Unconfirmed::Lost && !self.journal.durable().nodes.contains_key(&self.keys.node()) {
+                self.record_audit_gap("lose_database");
+            }
             self.recovery.note_restored_keys(RestoredKeys::of(self.journal.head()));
             self.journal.hold(Held::Note(Fact::Unconfirmed { cause, is_alone }));
         }
+    }
+
+    /// Records that earlier audit entries of this node are missing, so that searches can report it.
+    pub(super) fn record_audit_gap(&mut self, action: &'static str) {
+        let actor = format!("node {}", self.journal.head().identity.name);
+        self.journal.trail(&AuditEntry { actor, action: action.into(), ..AuditEntry::default() }, self.clock.wall());
     }
 
     /// No peer can confirm the backup of a lone node, so restoring it implies accepting it.
