@@ -354,6 +354,7 @@ pub enum Mutant {
     RowDamageUnrecognized,
     SilentAddressBlocksHost,
     SqliteKeepsFirstEntry,
+    AuditSearchReadsOnlySubject,
     RowChecksumIgnored,
     MailNotRetried,
     // Combinations of features and faults.

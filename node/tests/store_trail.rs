@@ -7,7 +7,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{self, AuditEntry};
 use symbolon_server::runtime::clock::SystemClock;
 use symbolon_server::runtime::ports::{Authors, Past, Storage, Store};
-use symbolon_server::storage::store::SqliteStorage;
+use symbolon_server::storage::store::{Database, SqliteStorage};
 use tokio::sync::mpsc;
 
 /// Names that are rare in the trail: short ones, and some that JSON escapes.
@@ -105,4 +105,54 @@ async fn searches_find_every_line_while_the_trail_grows_and_after_the_database_w
     let (store, mut written) = (open(), Vec::new());
     add(&*store, &mut written, 900..1500).await;
     assert_found(&storage, &written);
+}
+
+/// Stores 6,000 rows as an older build does. Of each ten, one is replicated with an earlier time, one is an
+/// unreplicated change, and the others are failures.
+fn unindexed(dir: &std::path::Path) -> (SqliteStorage, Database) {
+    let storage = SqliteStorage::new(dir.join("db"), dir.join("peers"), Arc::new(SystemClock::default()));
+    let (database, _) = storage.open_database(|_| ()).expect("a new database");
+    let insert = r#"WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 6000)
+        INSERT INTO audit (at_ms, line) SELECT iif(i % 10, 10000 + i, i * 37 % 6007), CAST(CASE i % 10
+            WHEN 0 THEN printf('{"users":["eva"],"entry_id":"%032x"}', i)
+            WHEN 1 THEN '{"actor":"user ada","entries":["memberships/tom in admins"]}'
+            ELSE '{"action":"login","subject":"bob","refused":"no"}' END AS BLOB) FROM n"#;
+    database.connection().execute_batch(insert).expect("rows");
+    (storage, database)
+}
+
+fn of_user(user: &str, limit: usize) -> Past {
+    Past { users: vec![user.to_owned()], by_time: true, limit, ..Past::default() }
+}
+
+#[test]
+fn failures_evict_only_the_oldest_failures() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (storage, database) = unindexed(dir.path());
+    for _ in 0..6 {
+        database.maintain_audit_log(700).expect("maintenance");
+    }
+    let [eva, tom, bob] = ["eva", "tom", "bob"].map(|user| storage.past(&of_user(user, 6000)).expect("a search"));
+    assert_eq!((eva.len(), tom.len()), (600, 600));
+    assert!((700..1200).contains(&bob.len()) && bob.iter().all(|(id, ..)| *id > 4500), "{}", bob.len());
+    let blocks = database.connection().query_row("SELECT count(block_header) FROM audit", [], |row| row.get(0));
+    assert!(blocks.is_ok_and(|blocks: i64| blocks < 14), "the remaining rows share blocks");
+}
+
+#[test]
+fn search_by_time_is_correct_with_late_rows_and_deleted_summaries() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (storage, database) = unindexed(dir.path());
+    let connection = database.connection();
+    for deleted in ["0", "id % 512 = 0", "id BETWEEN 900 AND 3000", "id % 7 > 0", "id > 5000", "0"] {
+        connection.execute_batch(&format!("DELETE FROM audit WHERE {deleted}")).expect("a deletion");
+        let select = "SELECT id FROM audit WHERE at_ms <= 5000 ORDER BY at_ms DESC LIMIT 30";
+        let mut select = connection.prepare(select).expect("a statement");
+        let expected: Vec<i64> = select.query_map([], |row| row.get(0)).expect("rows").flatten().collect();
+        for _ in 0..3 {
+            let found = storage.past(&Past { until_ms: Some(5000), ..of_user("eva", 30) }).expect("a search");
+            assert_eq!(found.iter().map(|(id, ..)| *id).collect::<Vec<_>>(), expected, "{deleted}");
+            database.maintain_audit_log(6000).expect("maintenance");
+        }
+    }
 }

@@ -2,9 +2,11 @@
 //! rest of a node is the same code in production and in simulations, and reaches the world only through them.
 
 mod acceptor;
+mod audit_extent;
 mod audit_log;
 mod connector;
 mod probe;
+mod searched_line;
 mod store_error;
 mod survey;
 
@@ -29,9 +31,12 @@ use tokio::sync::mpsc;
 use zeroize::Zeroizing;
 
 pub use self::acceptor::{AcceptError, Acceptor, VerifiedTicket};
+pub use self::audit_extent::AuditExtent;
+pub(crate) use self::audit_extent::LinePosition;
 pub use self::audit_log::AuditLog;
 pub use self::connector::{Connector, OwnPorts};
 pub use self::probe::ProbeReport;
+pub(crate) use self::searched_line::{LineKind, SearchedLine};
 pub use self::store_error::StoreError;
 pub use self::survey::{PendingBatch, Survey};
 use crate::mail::message::Message;
@@ -127,6 +132,10 @@ pub trait Storage: Send + Sync {
     }
     /// Moves corrupt data aside, and returns its new location.
     fn set_aside(&self) -> Result<String, StoreError>;
+    /// How far back the audit log reaches. This call blocks.
+    fn audit_extent(&self) -> Result<AuditExtent, StoreError> {
+        Ok(AuditExtent::default())
+    }
     /// Lines of the audit trail, the latest first: number, time in milliseconds, and the line. This call blocks.
     fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError>;
     /// The free space on the disk, if it is known.
@@ -170,7 +179,7 @@ pub struct Past {
     pub until_ms: Option<i64>,
     /// Only lines of this actor.
     pub actor: Option<String>,
-    /// Only lines whose subject holds this text.
+    /// Only lines whose subject contains this text, or that change an object with exactly this name.
     pub subject: Option<String>,
     /// An alternative text that the line's subject may contain instead of `subject`.
     pub also: Option<String>,
@@ -185,6 +194,20 @@ pub struct Past {
     pub authors: Authors,
     /// At most so many.
     pub limit: usize,
+    /// Unless empty, only entries by or about a user with one of these names or subject identifiers.
+    pub users: Vec<String>,
+    /// Entries by or about these users also match `subject`.
+    pub subject_users: Vec<String>,
+    /// Entries by these users also match `actor`.
+    pub actor_users: Vec<String>,
+    /// Only entries that add or remove this normalized alias of a user.
+    pub alias: Option<String>,
+    /// Only entries that record the loss or restoration of a database, or a handover.
+    pub markers: bool,
+    /// Whether `authors` treats every replicated entry as this node's.
+    pub replicated: bool,
+    /// Whether entries are ordered by time instead of by ID, which is their order of arrival.
+    pub by_time: bool,
 }
 
 /// Filters audit lines by the node that wrote the change. A change has a line on every node that received it.
@@ -195,7 +218,8 @@ pub enum Authors {
     All,
     /// Changes that this node wrote, and also its log-ins and refusals.
     This,
-    /// Changes that other nodes wrote, except the nodes with these ids.
+    /// Changes that other nodes wrote, except the nodes with these IDs. The receipt of a change that has a replicated
+    /// entry is omitted, unless the search is for its actor, `node NAME`.
     Others(Vec<String>),
 }
 

@@ -9,8 +9,9 @@ mod imports;
 mod pins;
 mod sqlite;
 mod trail;
+mod trail_filter;
 mod trail_index;
-mod trail_line;
+mod trail_search;
 mod writer;
 
 pub use backup::{Stopped, check, copy, is_unconfirmed};

@@ -5,7 +5,7 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::ErrorKind;
 use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
@@ -16,10 +16,9 @@ use tokio::sync::mpsc;
 
 use super::audit_replication::SqliteAuditLog;
 use super::checksum::Checksums;
-use super::trail_index::TrailIndex;
 use super::writer::{Database, StoreWriter};
-use super::{former, imports, pins, trail};
-use crate::runtime::ports::{AuditLog, Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
+use super::{former, imports, pins, trail, trail_search};
+use crate::runtime::ports::{AuditExtent, AuditLog, Clock, DiskSpace, Past, Report, Storage, Store, StoreError};
 use crate::storage::permissions::OTHERS;
 
 /// The version of the tables, stored in `user_version`.
@@ -37,14 +36,13 @@ pub struct SqliteStorage {
     path: PathBuf,
     peers: PathBuf,
     clock: Arc<dyn Clock>,
-    trail_index: Mutex<TrailIndex>,
 }
 
 impl SqliteStorage {
     /// A database at `path`, created when it is first opened. The file `peers` keeps a copy of the pinned peers, in
     /// case the database is lost. The import record is stored beside that file.
     pub fn new(path: PathBuf, peers: PathBuf, clock: Arc<dyn Clock>) -> SqliteStorage {
-        SqliteStorage { path, peers, clock, trail_index: Mutex::default() }
+        SqliteStorage { path, peers, clock }
     }
 
     /// Returns true if a damaged database was moved aside in this directory.
@@ -53,10 +51,6 @@ impl SqliteStorage {
         let prefix = format!("{}{UNSOUND}", name.to_string_lossy());
         let mut files = fs::read_dir(directory).into_iter().flatten().flatten();
         files.any(|file| file.file_name().to_string_lossy().starts_with(&prefix))
-    }
-
-    fn trail_index(&self) -> MutexGuard<'_, TrailIndex> {
-        self.trail_index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens the database for synchronous use, and passes each loaded row to `observe`.
@@ -77,8 +71,6 @@ impl SqliteStorage {
             connection = connect(&self.path)?;
         }
         prepare(&self.path, &connection)?;
-        // The file may be another one than before.
-        *self.trail_index() = TrailIndex::default();
         pins::restore(&self.peers, &connection).map_err(|source| match source.downcast::<rusqlite::Error>() {
             Ok(source) => classify(&self.path, source),
             Err(source) => StoreError::Io { path: self.peers.clone(), source },
@@ -132,10 +124,12 @@ impl Storage for SqliteStorage {
         Ok(aside("").display().to_string())
     }
 
+    fn audit_extent(&self) -> Result<AuditExtent, StoreError> {
+        trail::extent(&connect(&self.path)?).map_err(|source| classify(&self.path, source))
+    }
+
     fn past(&self, past: &Past) -> Result<Vec<(i64, i64, Vec<u8>)>, StoreError> {
-        let mut index = self.trail_index();
-        let connection = connect(&self.path)?;
-        trail::read(&connection, &mut index, past).map_err(|source| classify(&self.path, source))
+        trail_search::read(&connect(&self.path)?, past).map_err(|source| classify(&self.path, source))
     }
 
     fn room(&self) -> Option<DiskSpace> {

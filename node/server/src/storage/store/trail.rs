@@ -1,30 +1,35 @@
 //! The table of the audit trail. A node never reads it to boot, so builds without an audit trail ignore it.
 
-use rusqlite::Connection;
+use rusqlite::{Connection, OptionalExtension};
 use symbolon_core::wire::audit;
 use symbolon_core::wire::audit_copy::AuditKey;
 
-use super::trail_index::{BLOCK_LINES, TrailIndex};
-use super::trail_line::SearchedLine;
-use crate::runtime::ports::Past;
+use super::trail_index;
+use crate::runtime::ports::{AuditExtent, LineKind, SearchedLine};
 
 /// Creates the audit trail table if it does not exist.
 pub(super) const TABLE: &str =
     "CREATE TABLE IF NOT EXISTS audit (id INTEGER PRIMARY KEY, at_ms INTEGER NOT NULL, line BLOB NOT NULL) STRICT;";
 
-/// The number of most recent audit lines that are kept.
-const MAX_LINES: i64 = 500_000;
-/// Old lines are removed each time this many new ones were added.
-const SWEEP: i64 = 1000;
+/// The number of rows that are kept of each kind of unreplicated entry.
+pub(super) const MAX_ROWS: i64 = 500_000;
+/// The index is maintained once per this many rows, and more often if they are large.
+const MAINTENANCE_ROWS: i64 = 512;
 
-/// Adds the column and the index for replicated entries. Older builds ignore both.
+/// Adds the columns and indexes for replicated entries and block summaries. Older builds ignore them.
 pub(super) fn extend_table(connection: &Connection) -> rusqlite::Result<()> {
-    if connection.prepare("SELECT entry_id FROM audit").is_err() {
-        connection.execute_batch("ALTER TABLE audit ADD COLUMN entry_id BLOB")?;
+    // One transaction requires only one sync.
+    let transaction = connection.unchecked_transaction()?;
+    for column in ["entry_id", "block_header", "block_filter"] {
+        if transaction.prepare(&format!("SELECT {column} FROM audit")).is_err() {
+            transaction.execute_batch(&format!("ALTER TABLE audit ADD COLUMN {column} BLOB"))?;
+        }
     }
-    connection.execute_batch(
-        "CREATE UNIQUE INDEX IF NOT EXISTS audit_replicated ON audit (at_ms, entry_id) WHERE entry_id IS NOT NULL",
-    )
+    transaction.execute_batch(
+        "CREATE UNIQUE INDEX IF NOT EXISTS audit_replicated ON audit (at_ms, entry_id) WHERE entry_id IS NOT NULL;
+         CREATE INDEX IF NOT EXISTS audit_blocks ON audit (id, block_header) WHERE block_header IS NOT NULL",
+    )?;
+    transaction.commit()
 }
 
 pub(super) fn add(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite::Result<()> {
@@ -34,49 +39,30 @@ pub(super) fn add(connection: &Connection, key: &[u8], line: &[u8]) -> rusqlite:
     if insert.execute((at_ms, line, AuditKey::of(at_ms, line).map(|key| key.1)))? == 0 {
         return Ok(());
     }
-    let id = connection.last_insert_rowid();
-    if id % SWEEP == 0 {
-        connection.prepare_cached("DELETE FROM audit WHERE id <= ?1")?.execute([id - MAX_LINES])?;
+    let interval = (MAINTENANCE_ROWS / (1 + line.len() as i64 / 1024)).max(1);
+    if connection.last_insert_rowid() % interval == 0 {
+        trail_index::maintain(connection, MAX_ROWS)?;
     }
     Ok(())
 }
 
-/// A line as it is stored: its number, its time, and its JSON.
-type StoredLine = (i64, i64, Vec<u8>);
-
-/// Reads lines, the latest first. Blocks that the index rules out are not read.
-pub(super) fn read(
-    connection: &Connection,
-    index: &mut TrailIndex,
-    past: &Past,
-) -> rusqlite::Result<Vec<StoredLine>> {
-    let moment = connection.unchecked_transaction()?;
-    let ends = "SELECT (SELECT min(id) FROM audit), (SELECT max(id) FROM audit)";
-    let (Some(first), Some(last)) =
-        moment.query_row(ends, [], |row| Ok((row.get(0)?, row.get::<_, Option<i64>>(1)?)))?
-    else {
-        return Ok(Vec::new());
-    };
-    index.forget_before(first);
-    let mut block =
-        moment.prepare("SELECT id, at_ms, line FROM audit WHERE id >= ?1 AND id < ?2 ORDER BY id DESC")?;
-    let mut lines = Vec::new();
-    let mut end = past.before.unwrap_or(i64::MAX).min(last + 1);
-    while end > first && lines.len() < past.limit {
-        let start = (end - 1) / BLOCK_LINES * BLOCK_LINES;
-        let is_growing = start + BLOCK_LINES > last + 1;
-        if is_growing || index.may_match(&moment, start, past)? {
-            let mut rows = block.query([start, end])?;
-            while lines.len() < past.limit
-                && let Some(row) = rows.next()?
-            {
-                let (at_ms, line) = (row.get(1)?, row.get_ref(2)?.as_bytes()?);
-                if SearchedLine::parse(line).matches(at_ms, past) {
-                    lines.push((row.get(0)?, at_ms, line.to_vec()));
-                }
-            }
-        }
-        end = start;
+pub(super) fn extent(connection: &Connection) -> rusqlite::Result<AuditExtent> {
+    let snapshot = connection.unchecked_transaction()?;
+    let ends = "SELECT id, at_ms, (SELECT max(id) FROM audit) FROM audit ORDER BY id LIMIT 1";
+    let ends = snapshot.query_row(ends, [], |row| <(i64, i64, i64)>::try_from(row)).optional()?;
+    let Some((first, first_ms, last)) = ends else { return Ok(AuditExtent::default()) };
+    // Older builds evict the lowest IDs, whatever their kind.
+    let mut evicted_until_ms = (first > 1 && last > MAX_ROWS).then_some(first_ms);
+    let spans = trail_index::spans(&snapshot)?;
+    for kind in [LineKind::Routine, LineKind::Change] {
+        // Deletion by age can remove summaries, which lowers the count until the next maintenance.
+        let is_full = spans.iter().map(|span| span.count(kind)).sum::<i64>() >= MAX_ROWS - MAX_ROWS / 100;
+        let Some(oldest) = spans.iter().find(|span| is_full && span.count(kind) > 0) else { continue };
+        oldest.each_row(&snapshot, |_, at_ms, json| {
+            let is_oldest = SearchedLine::parse(json).kind() == kind;
+            evicted_until_ms = evicted_until_ms.max(is_oldest.then_some(at_ms));
+            !is_oldest
+        })?;
     }
-    Ok(lines)
+    Ok(AuditExtent { started_ms: Some(if first == 1 { first_ms } else { 0 }), evicted_until_ms })
 }

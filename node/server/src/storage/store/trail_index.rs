@@ -1,129 +1,209 @@
-//! A skip index over the audit trail, so that a search reads only the blocks of lines that may match.
+//! A skip index over the audit table, and the eviction of old rows.
 //!
-//! A block is summarized when a search first comes to it, and lines never change. So writing a line costs nothing here, and
-//! the database stays as older builds know it. The summaries of a full trail take 8 MiB.
-
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-use std::hash::{DefaultHasher, Hasher};
+//! Consecutive rows form a block, whose last row stores a header and a Bloom filter. New rows get IDs above that row's,
+//! and deleting it deletes the summary. A summary therefore never misses a row, whichever build writes to the table.
+//! Rows without a summary are searched one by one until [`maintain`] reaches them.
 
 use rusqlite::Connection;
 
-use super::trail_line::SearchedLine;
-use crate::runtime::ports::{Authors, Past};
+use super::trail_filter::FilterBuilder;
+use crate::runtime::ports::{Authors, LineKind, Past, SearchedLine};
 
-/// The number of lines in a block. Each block begins at a multiple of it.
-pub(super) const BLOCK_LINES: i64 = 128;
-/// The size of a block's Bloom filter, in words of 64 bits.
-const FILTER_WORDS: usize = 256;
-/// The lengths of the n-grams of subjects, in bytes. Short ones serve short names. Long ones tell numbered names apart.
-const GRAM_BYTES: [usize; 2] = [3, 7];
+/// A block with another version is summarized again.
+const VERSION: i64 = 1;
+/// The size of a full block. Each row counts as at least [`MIN_ROW_BYTES`], so a block has at most 256 rows.
+const BLOCK_BYTES: i64 = 256 << 10;
+const MIN_ROW_BYTES: i64 = 1 << 10;
+/// The most blocks that one call of [`maintain`] summarizes, and the most that it evicts from for each kind.
+const MAX_BLOCKS: usize = 16;
 
-/// The summaries of full blocks, each by the number of its first line.
-#[derive(Default)]
-pub(super) struct TrailIndex(BTreeMap<i64, BlockSummary>);
+// The flags of a header, for the entries that its block contains.
+const OWN: i64 = 1;
+const FAILURE: i64 = 2;
+const MARKER: i64 = 4;
+const RENAME: i64 = 8;
 
-struct BlockSummary {
-    /// Holds each actor, and the n-grams of the names that the lines are about.
-    filter: BloomFilter,
+/// The rows with IDs above `after`, up to and including `last`.
+#[derive(Clone, Copy)]
+pub(super) struct Span {
+    pub(super) after: i64,
+    pub(super) last: i64,
+    /// `None` if the rows have no summary.
+    pub(super) header: Option<Header>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Header {
+    after: i64,
     earliest_ms: i64,
-    latest_ms: i64,
-    has_own_lines: bool,
-    has_lines_of_peers: bool,
-    has_failures: bool,
+    pub(super) latest_ms: i64,
+    flags: i64,
+    bytes: i64,
+    /// The number of rows of each [`LineKind`].
+    counts: [i64; 4],
 }
 
-struct BloomFilter(Box<[u64; FILTER_WORDS]>);
-
-impl TrailIndex {
-    /// Drops the summaries of blocks that end before this line, since the trail has dropped their lines.
-    pub(super) fn forget_before(&mut self, first: i64) {
-        self.0 = self.0.split_off(&(first / BLOCK_LINES * BLOCK_LINES));
+impl Span {
+    pub(super) fn count(&self, kind: LineKind) -> i64 {
+        self.header.map_or(0, |header| header.counts[kind as usize])
     }
 
-    /// Returns false only if no line of the full block that begins at `start` matches.
-    pub(super) fn may_match(&mut self, connection: &Connection, start: i64, past: &Past) -> rusqlite::Result<bool> {
-        let summary = match self.0.entry(start) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(BlockSummary::read(connection, start)?),
+    /// Returns false only if none of the rows matches.
+    pub(super) fn may_match(&self, past: &Past) -> bool {
+        let Some(Header { earliest_ms, latest_ms, flags, .. }) = self.header else { return true };
+        let has_replicated = self.count(LineKind::Replicated) > 0;
+        let has_authors = match past.authors {
+            Authors::All => true,
+            Authors::This => flags & OWN != 0 || (past.replicated && has_replicated),
+            Authors::Others(_) => self.count(LineKind::Receipt) > 0 || (!past.replicated && has_replicated),
         };
-        Ok(summary.may_match(past))
-    }
-}
-
-impl BlockSummary {
-    fn read(connection: &Connection, start: i64) -> rusqlite::Result<BlockSummary> {
-        let mut summary = BlockSummary {
-            filter: BloomFilter(Box::new([0; FILTER_WORDS])),
-            earliest_ms: i64::MAX,
-            latest_ms: i64::MIN,
-            has_own_lines: false,
-            has_lines_of_peers: false,
-            has_failures: false,
-        };
-        let mut statement = connection.prepare_cached("SELECT at_ms, line FROM audit WHERE id >= ?1 AND id < ?2")?;
-        let mut rows = statement.query([start, start + BLOCK_LINES])?;
-        while let Some(row) = rows.next()? {
-            summary.add(row.get(0)?, &SearchedLine::parse(row.get_ref(1)?.as_bytes()?));
-        }
-        Ok(summary)
-    }
-
-    fn add(&mut self, at_ms: i64, line: &SearchedLine<'_>) {
-        self.earliest_ms = self.earliest_ms.min(at_ms);
-        self.latest_ms = self.latest_ms.max(at_ms);
-        self.has_own_lines |= line.node.is_none();
-        self.has_lines_of_peers |= line.node.is_some();
-        self.has_failures |= line.is_failure();
-        self.filter.insert(line.actor.as_bytes());
-        line.topics().flat_map(grams).for_each(|gram| self.filter.insert(gram));
-    }
-
-    fn may_match(&self, past: &Past) -> bool {
-        let Past { before: _, since_ms, until_ms, actor, subject, also, acting, proven, failures, authors, limit: _ } =
-            past;
-        let in_subject = |text: &str| grams(text).all(|gram| self.filter.may_contain(gram));
-        let is_early_enough = until_ms.is_none_or(|until| self.earliest_ms <= until);
-        let has_authors = match authors {
-            Authors::All => is_early_enough,
-            Authors::This => is_early_enough && self.has_own_lines,
-            // For these lines `until_ms` means the time at their author, which the summary does not hold.
-            Authors::Others(_) => self.has_lines_of_peers,
-        };
-        let has_actor =
-            |actor: &str| self.filter.may_contain(actor.as_bytes()) || proven.as_deref().is_some_and(in_subject);
+        let required = [(past.failures, FAILURE), (past.markers, MARKER), (past.alias.is_some(), RENAME)];
         has_authors
-            && (!failures || self.has_failures)
-            && self.latest_ms >= *since_ms
-            && actor.as_deref().is_none_or(has_actor)
-            && (subject.is_none()
-                || subject.iter().chain(also).any(|text| in_subject(text))
-                || acting.as_ref().is_some_and(|actor| self.filter.may_contain(actor.as_bytes())))
+            && required.into_iter().all(|(is_required, flag)| !is_required || flags & flag != 0)
+            && latest_ms >= past.since_ms
+            && past.until_ms.is_none_or(|until| earliest_ms <= until)
+    }
+
+    /// Passes the ID, time and JSON of each row to `take`, from the lowest ID, until it returns false.
+    pub(super) fn each_row(
+        &self,
+        connection: &Connection,
+        mut take: impl FnMut(i64, i64, &[u8]) -> bool,
+    ) -> rusqlite::Result<()> {
+        let mut select =
+            connection.prepare_cached("SELECT id, at_ms, line FROM audit WHERE id > ?1 AND id <= ?2 ORDER BY id")?;
+        let mut rows = select.query([self.after, self.last])?;
+        while let Some(row) = rows.next()? {
+            if !take(row.get(0)?, row.get(1)?, row.get_ref(2)?.as_bytes().unwrap_or_default()) {
+                break;
+            }
+        }
+        Ok(())
     }
 }
 
-/// The n-grams of a text. A text that is too short has none, so a search for it rules out no block.
-fn grams(text: &str) -> impl Iterator<Item = &[u8]> {
-    GRAM_BYTES.into_iter().flat_map(|length| text.as_bytes().windows(length))
+impl Header {
+    fn add(&mut self, at_ms: i64, line: &SearchedLine<'_>, bytes: usize) {
+        let written_ms = line.written_ms.unwrap_or(at_ms);
+        self.earliest_ms = self.earliest_ms.min(at_ms).min(written_ms);
+        self.latest_ms = self.latest_ms.max(at_ms).max(written_ms);
+        self.flags |= OWN * i64::from(line.node.is_none())
+            + FAILURE * i64::from(line.is_failure())
+            + MARKER * i64::from(line.is_marker())
+            + RENAME * i64::from(line.renames().next().is_some());
+        self.bytes += MIN_ROW_BYTES.max(bytes as i64);
+        self.counts[line.kind() as usize] += 1;
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let fields = [VERSION, self.after, self.earliest_ms, self.latest_ms, self.flags, self.bytes];
+        let checksum = fields.into_iter().chain(self.counts).fold(0, i64::wrapping_sub);
+        fields.into_iter().chain(self.counts).chain([checksum]).flat_map(i64::to_le_bytes).collect()
+    }
+
+    fn decode(encoded: &[u8]) -> Option<Header> {
+        let fields = <[[u8; 8]; 11]>::try_from(encoded.as_chunks::<8>().0).ok()?.map(i64::from_le_bytes);
+        let [version, after, earliest_ms, latest_ms, flags, bytes, counts @ .., _] = fields;
+        // A damaged count could evict rows that are still within the limit.
+        let is_valid = version == VERSION && fields.into_iter().fold(0, i64::wrapping_add) == 0;
+        is_valid.then_some(Header { after, earliest_ms, latest_ms, flags, bytes, counts })
+    }
 }
 
-impl BloomFilter {
-    fn insert(&mut self, item: &[u8]) {
-        let (word, bits) = BloomFilter::place(item);
-        self.0[word] |= bits;
+/// Divides all IDs into ascending spans. The last one has no summary and no upper bound.
+pub(super) fn spans(connection: &Connection) -> rusqlite::Result<Vec<Span>> {
+    let mut select = connection.prepare_cached(
+        "SELECT id, block_header FROM audit INDEXED BY audit_blocks WHERE block_header IS NOT NULL ORDER BY id",
+    )?;
+    let (mut rows, mut spans, mut after) = (select.query([])?, Vec::new(), 0);
+    while let Some(row) = rows.next()? {
+        let Some(header) = row.get_ref(1)?.as_bytes().ok().and_then(Header::decode) else { continue };
+        if header.after > after {
+            spans.push(Span { after, last: header.after, header: None });
+        }
+        let last = row.get(0)?;
+        spans.push(Span { after: after.max(header.after), last, header: Some(header) });
+        after = last;
     }
+    spans.push(Span { after, last: i64::MAX, header: None });
+    Ok(spans)
+}
 
-    fn may_contain(&self, item: &[u8]) -> bool {
-        let (word, bits) = BloomFilter::place(item);
-        self.0[word] & bits == bits
+/// Evicts the oldest rows of each kind that has more than `max_rows`, and summarizes the rows without a summary. It
+/// does a bounded amount of work, and returns true if more may remain.
+pub(super) fn maintain(connection: &Connection, max_rows: i64) -> rusqlite::Result<bool> {
+    let mut spans = spans(connection)?;
+    for kind in [LineKind::Routine, LineKind::Change, LineKind::Receipt] {
+        let mut excess = spans.iter().map(|span| span.count(kind)).sum::<i64>() - max_rows;
+        for span in spans.iter_mut().filter(|span| span.count(kind) > 0).take(MAX_BLOCKS) {
+            excess -= span.count(kind);
+            if excess < 0 {
+                break;
+            }
+            evict(connection, span, kind)?;
+        }
     }
+    spans.dedup_by(|next, span| {
+        let is_joined = span.header.is_none() && next.header.is_none();
+        span.last = if is_joined { next.last } else { span.last };
+        is_joined
+    });
+    let mut budget = MAX_BLOCKS;
+    for (index, mut span) in spans.iter().copied().enumerate().filter(|(_, span)| span.header.is_none()) {
+        // The rows that survive an eviction join the previous block, so that blocks do not become small and many.
+        if let Some(previous) = spans[..index].last().filter(|_| span.last < i64::MAX)
+            && previous.header.is_some_and(|header| header.bytes < BLOCK_BYTES / 2)
+        {
+            clear_summary(connection, previous.last)?;
+            span.after = previous.after;
+        }
+        while let Some(last) = summarize(connection, span)? {
+            (span.after, budget) = (last, budget - 1);
+            if budget == 0 {
+                return Ok(true);
+            }
+        }
+        // The remaining IDs have no rows, so the next block can cover them.
+        if let Some(&Span { last, header: Some(header), .. }) = spans.get(index + 1) {
+            let header = Header { after: span.after, ..header }.encode();
+            connection.execute("UPDATE audit SET block_header = ?2 WHERE id = ?1", (last, header))?;
+        }
+    }
+    Ok(false)
+}
 
-    /// The word of an item, and its three bits in that word.
-    fn place(item: &[u8]) -> (usize, u64) {
-        let mut hasher = DefaultHasher::new();
-        hasher.write(item);
-        let hash = hasher.finish();
-        let bits = [0, 6, 12].into_iter().fold(0, |bits, shift| bits | 1 << (hash >> shift & 63));
-        ((hash >> 32) as usize % FILTER_WORDS, bits)
+fn evict(connection: &Connection, span: &mut Span, kind: LineKind) -> rusqlite::Result<()> {
+    let mut ids = Vec::new();
+    span.each_row(connection, |id, _, json| {
+        ids.extend((SearchedLine::parse(json).kind() == kind).then_some(id));
+        true
+    })?;
+    let mut delete = connection.prepare("DELETE FROM audit WHERE id = ?1 AND entry_id IS NULL")?;
+    for id in ids {
+        delete.execute([id])?;
     }
+    span.header = None;
+    clear_summary(connection, span.last)
+}
+
+fn clear_summary(connection: &Connection, id: i64) -> rusqlite::Result<()> {
+    connection.execute("UPDATE audit SET block_header = NULL, block_filter = NULL WHERE id = ?1", [id]).map(drop)
+}
+
+/// Summarizes the first block of a span, and returns its last ID. The table's newest rows wait until they fill a block.
+fn summarize(connection: &Connection, span: Span) -> rusqlite::Result<Option<i64>> {
+    let mut header =
+        Header { after: span.after, earliest_ms: i64::MAX, latest_ms: i64::MIN, flags: 0, bytes: 0, counts: [0; 4] };
+    let (mut filter, mut last) = (FilterBuilder::new(), None);
+    span.each_row(connection, |id, at_ms, json| {
+        let line = SearchedLine::parse(json);
+        header.add(at_ms, &line, json.len());
+        filter.add(&line);
+        last = Some(id);
+        header.bytes < BLOCK_BYTES
+    })?;
+    let Some(last) = last.filter(|_| header.bytes >= BLOCK_BYTES || span.last < i64::MAX) else { return Ok(None) };
+    let update = "UPDATE audit SET block_header = ?2, block_filter = ?3 WHERE id = ?1";
+    connection.execute(update, (last, header.encode(), filter.finish()))?;
+    Ok(Some(last))
 }

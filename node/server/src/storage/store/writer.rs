@@ -3,7 +3,7 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::thread;
 
 use rusqlite::{Connection, Transaction, TransactionBehavior};
@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::checksum::Checksums;
 use super::sqlite::{classify, connect, each_row};
-use super::{imports, pins, trail};
+use super::{imports, pins, trail, trail_index};
 use crate::runtime::ports::{Pending, Report, Store, StoreError};
 
 /// A transaction with this many rows takes no further batches.
@@ -107,14 +107,26 @@ fn read_through(path: &Path, auditor: &Auditor) -> Result<bool, StoreError> {
     Ok(is_readable && audit.is_sound() && checksums.verify().is_ok())
 }
 
+/// Waits for an order. Meanwhile, it indexes the audit entries that an older build has written.
+fn next_order(database: &Database, queue: &Receiver<Order>, is_indexing: &mut bool) -> Option<Order> {
+    while *is_indexing {
+        match queue.try_recv() {
+            // After an error, later commits continue the work and report any damage.
+            Err(TryRecvError::Empty) => *is_indexing = database.maintain_audit_log(trail::MAX_ROWS).unwrap_or(false),
+            order => return order.ok(),
+        }
+    }
+    queue.recv().ok()
+}
+
 /// Writes groups of batches until the store is closed or the queue has no sender left.
 fn write(
     mut database: Database,
     queue: &Receiver<Order>,
     reports: &mpsc::UnboundedSender<Report>,
 ) -> Option<oneshot::Sender<()>> {
-    let mut failed = false;
-    while let Ok(first) = queue.recv() {
+    let (mut failed, mut is_indexing) = (false, true);
+    while let Some(first) = next_order(&database, queue, &mut is_indexing) {
         let (mut group, mut notes, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
         let mut rows = 0;
         let mut next = Some(first);
@@ -142,7 +154,7 @@ fn write(
             match (database.commit(group.iter().flat_map(|(_, batch)| batch).chain(&notes)), last) {
                 (Ok(()), Some(last)) => reports.send(Report::Written(last)).unwrap_or_default(),
                 (Err(problem), Some(_)) => {
-                    failed = true;
+                    (failed, is_indexing) = (true, false);
                     let reason = problem.to_string();
                     // Reopening would not help, nor find damage in pages that only commits use.
                     if classify(&database.path, problem).is_corrupt() {
@@ -178,6 +190,17 @@ impl Database {
     /// The connection, through which tests inject faults.
     pub fn connection(&self) -> &Connection {
         &self.connection
+    }
+
+    /// Indexes some audit entries, and evicts some of those beyond `max_rows` of their kind. Returns true if more
+    /// remain to be indexed.
+    ///
+    /// # Errors
+    /// The transaction failed.
+    pub fn maintain_audit_log(&self, max_rows: i64) -> rusqlite::Result<bool> {
+        let transaction = self.connection.unchecked_transaction()?;
+        let has_more = trail_index::maintain(&transaction, max_rows)?;
+        transaction.commit().map(|()| has_more)
     }
 
     /// Runs the integrity check of [`Store::scrub`].
