@@ -434,6 +434,8 @@ texts! {
         all_nodes(page)
     }
     trail: Trail {
+        gap_former(node, until), gap_lost(node, until), gap_restored(node, since, until), gap_rollback(node, until),
+        gap_older(node), gap_evicted(node, until), gap_retention(until), gap_other, database_lost, database_rolled_back,
         title, lead(zone), find, who, node, since, until, show, silent(nodes), none, none_lead, show_all, time, what,
         place, refused, outcome, all_entries, failures_only, search_continues,
         in_no_group, out_of_use, pages, latest, older, today, export, lines, somebody, unknown(number), some_app, operator

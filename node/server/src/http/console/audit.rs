@@ -7,6 +7,8 @@ use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
 use hyper::{HeaderMap, StatusCode};
 use serde_json::Value;
+use symbolon_api::audit::{AuditGap, GapKind};
+use symbolon_core::time::Wall;
 
 use super::frame::{Frame, Here};
 use super::line::{AuditRow, Teller};
@@ -19,7 +21,7 @@ use crate::http::admin::trail::MAX_LINES;
 use crate::http::admin::trails::{self, TrailRequest, Trails};
 use crate::http::console::routing::{Need, Routes, get};
 use crate::http::login::people::render;
-use crate::i18n::Words;
+use crate::i18n::{Texts, Words};
 
 /// The number of lines on a page, unless the query string asks for more.
 const LINES: usize = 100;
@@ -37,8 +39,8 @@ struct AuditPage {
     /// The search filter, as it was typed.
     sought: AuditFilter,
     days: Vec<Day>,
-    /// Nodes that did not answer.
-    silent: Vec<String>,
+    /// A sentence for each gap in the results.
+    gaps: Vec<String>,
     /// The query of the next page, if there may be one.
     older: Option<String>,
     zone: Zone,
@@ -162,6 +164,7 @@ impl AuditFilter {
     /// Fetches the audit lines that match the filter; `None` if the filter names an unknown node.
     pub(super) async fn find(&self, console: &Console) -> Option<Trails> {
         let (app, wanted) = (&console.app, self.wanted(console));
+        let wanted = wanted.with_users(app, None).await;
         match self.node.as_str() {
             "" => Some(trails::all(app, wanted).await),
             node => trails::one(app, node, wanted).await,
@@ -254,6 +257,27 @@ impl AuditFilter {
     }
 }
 
+/// Explains a gap in the reader's language and time zone.
+pub(super) fn describe_gap(text: &Texts, zone: &Zone, gap: &AuditGap) -> String {
+    let [since, until] = [gap.since_ms, gap.until_ms].map(|at_ms| {
+        let local = zone.local(Wall(at_ms.unwrap_or_default().unsigned_abs()));
+        format!("{} {}", iso_date(local), time_of_day(local))
+    });
+    let (text, node) = (&text.trail, gap.name.as_deref().unwrap_or_default());
+    let sentence = match gap.kind {
+        GapKind::Unreachable => text.silent(node),
+        GapKind::FormerMember => text.gap_former(node, until),
+        GapKind::LostDatabase => text.gap_lost(node, until),
+        GapKind::RestoredDatabase if gap.since_ms.is_some() => text.gap_restored(node, since, until),
+        GapKind::RestoredDatabase => text.gap_rollback(node, until),
+        GapKind::OlderVersion => text.gap_older(node),
+        GapKind::Evicted => text.gap_evicted(node, until),
+        GapKind::Retention => text.gap_retention(until),
+        GapKind::Other => text.gap_other(),
+    };
+    sentence.plain()
+}
+
 fn invalid_start(date: &str, error: DateError) -> String {
     match error {
         DateError::Format => format!("the start date {date:?} is not in the format YYYY-MM-DD"),
@@ -275,8 +299,7 @@ async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -
         Some(_) => (StatusCode::BAD_REQUEST, None),
         None => (StatusCode::OK, sought.find(&console).await),
     };
-    let (mut told, silent, searched_since_ms) =
-        trails.map(|trails| (trails.lines, trails.silent, trails.searched_since_ms)).unwrap_or_default();
+    let Trails { lines: mut told, gaps, searched_since_ms, .. } = trails.unwrap_or_default();
     let older = sought.turn(&mut told, searched_since_ms).map(|place| sought.page(Some(place)));
     let frame = console.frame(Here::Audit, "");
     let teller = Teller { view: &view, text: &app.text, root: &frame.root };
@@ -289,7 +312,7 @@ async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -
             Some(_) | None => days.push(Day { date, title: day(&app.text, local).into_owned(), lines: vec![line] }),
         }
     }
-    let silent = silent.into_iter().map(|node| node.name).collect();
+    let gaps = gaps.iter().map(|gap| describe_gap(&app.text, &zone, gap)).collect();
     let today = iso_date(zone.local(app.now()));
-    (status, render(&AuditPage { frame, sought, days, silent, older, zone, today })).into_response()
+    (status, render(&AuditPage { frame, sought, days, gaps, older, zone, today })).into_response()
 }

@@ -1,15 +1,14 @@
 //! The audit log as a file: all lines that the page would show, with the same filter, page after page while it is downloaded.
 
-use std::collections::BTreeSet;
-
 use axum::extract::RawQuery;
 use axum::response::{IntoResponse, Response};
 use hyper::HeaderMap;
 use hyper::body::Bytes;
 use hyper::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use serde_json::{Value, json};
+use symbolon_api::audit::{AuditGap, GapKind};
 
-use super::audit::{AuditCursor, AuditFilter};
+use super::audit::{AuditCursor, AuditFilter, describe_gap};
 use super::line::Teller;
 use super::steps::Steps;
 use super::{Console, browser_zone, parameter};
@@ -47,8 +46,8 @@ struct Export {
     format: Format,
     /// The filter for the next page; `None` after the last page.
     sought: Option<AuditFilter>,
-    /// Nodes that did not answer.
-    silent: BTreeSet<String>,
+    /// The gaps of all pages so far.
+    gaps: Vec<AuditGap>,
     has_begun: bool,
 }
 
@@ -68,7 +67,7 @@ async fn export(console: Console, RawQuery(query): RawQuery, headers: HeaderMap)
         return ApiError::new(400, "invalid", problem.to_owned()).into_response();
     }
     let sought = Some(sought.pages_from(None));
-    let export = Export { console, zone, format, sought, silent: BTreeSet::new(), has_begun: false };
+    let export = Export { console, zone, format, sought, gaps: Vec::new(), has_begun: false };
     let headers = [(CONTENT_TYPE, kind), (CONTENT_DISPOSITION, name.as_str()), (CACHE_CONTROL, "no-store")];
     (headers, export.into_body()).into_response()
 }
@@ -82,7 +81,7 @@ impl Steps for Export {
         let (mut lines, mut searched_since_ms) = (Vec::new(), None);
         if let Some(trails) = sought.find(&self.console).await {
             (lines, searched_since_ms) = (trails.lines, trails.searched_since_ms);
-            self.silent.extend(trails.silent.iter().map(|node| node.name.clone()));
+            AuditGap::merge(&mut self.gaps, trails.gaps);
         }
         let older = sought.turn(&mut lines, searched_since_ms);
         lines.iter().for_each(|line| text += &self.row(line));
@@ -128,11 +127,13 @@ impl Export {
 
     /// The closing note that lines are missing from the export, if any are.
     fn end(&self) -> String {
-        let names: Vec<&str> = self.silent.iter().map(String::as_str).collect();
+        let silent = self.gaps.iter().filter(|gap| gap.kind == GapKind::Unreachable);
+        let names: Vec<_> = silent.map(|gap| &gap.name).collect();
+        let row = |gap| self.cells([describe_gap(&self.console.app.text, &self.zone, gap)]);
         match self.format {
-            _ if names.is_empty() => String::new(),
-            Format::Csv => self.cells([self.console.app.text.trail.silent(names.join(", ")).plain()]),
-            Format::JsonLines => format!("{}\n", json!({ "silent": names })),
+            _ if self.gaps.is_empty() => String::new(),
+            Format::Csv => self.gaps.iter().map(row).collect(),
+            Format::JsonLines => format!("{}\n", json!({ "silent": names, "gaps": self.gaps })),
         }
     }
 

@@ -10,6 +10,7 @@ use symbolon_core::time::Tick;
 use super::lock;
 use crate::http::App;
 use crate::http::admin::trails::{self, TrailRequest};
+use crate::runtime::ports::Authors;
 
 /// Changes on the page.
 const SHOWN: usize = 5;
@@ -68,7 +69,7 @@ pub(super) async fn read(app: &Arc<App>) {
 }
 
 fn wanted() -> TrailRequest {
-    TrailRequest { limit: READ, ..TrailRequest::default() }
+    TrailRequest { limit: READ, authors: Authors::This, replicated: true, ..TrailRequest::default() }
 }
 
 fn keep(app: &App, lines: Vec<Value>, of: (Digest, Tick)) {

@@ -305,6 +305,8 @@ impl Teller<'_> {
             "found_cluster" => [done.cluster_founded(), not.cluster_founded()],
             "tell_roster" => [done.roster_changed(), not.roster_changed()],
             "restore_backup" => [done.backup_restored(), not.saved(thing)],
+            "lose_database" => [self.text.trail.database_lost(), not.saved(thing)],
+            "detect_rollback" => [self.text.trail.database_rolled_back(), not.saved(thing)],
             "resume_node" => [done.node_resumed(), not.saved(thing)],
             "accept_database" => [done.database_accepted(), not.saved(thing)],
             "rotate_signing_key" => [done.key_replaced(), not.key_replaced()],
