@@ -68,7 +68,7 @@ fn one_trail_tells_of_all_nodes_and_each_thing_once() {
     let (lines, silent) = asked(&trio, &[]);
     assert!(silent.contains("cannot fetch the audit log of n1"), "{silent}");
     let heard: Vec<&Value> = lines.iter().filter(is_eva).collect();
-    assert!(heard.len() == 1 && is(heard[0], ["n1", "node n1", "changed"]), "{heard:?}");
+    assert!(heard.len() == 1 && is(heard[0], ["n1", "operator", "add_user"]), "{heard:?}");
 }
 
 #[test]

@@ -16,6 +16,7 @@ mod app_protocols;
 mod app_trial;
 mod audit_failures;
 mod audit_replication;
+mod audit_search;
 mod backup;
 mod backup_streams;
 mod branding;

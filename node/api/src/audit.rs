@@ -18,8 +18,10 @@ pub struct AuditQuery {
     pub cursor: Option<String>,
     /// Returns only entries with this actor. A user's entries include their sign-ins.
     pub actor: Option<String>,
-    /// Returns only entries whose subject contains this text.
+    /// Returns only entries about this user, group or app, or whose subject contains this text.
     pub subject: Option<String>,
+    /// Returns only entries by or about the user with this name or subject identifier.
+    pub user: Option<String>,
     /// If true, returns only rejected requests.
     pub failures: Option<bool>,
     /// The maximum number of entries.
@@ -36,6 +38,9 @@ pub struct AuditLog<L = AuditLine> {
     /// The nodes that did not respond. Present if the request has the `nodes` parameter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub silent: Option<Vec<SilentNode>>,
+    /// The entries that may be missing from the requested time range. Older versions omit this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gaps: Option<Vec<AuditGap>>,
     /// The URL of the next page, relative to the request's URL. Absent on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
@@ -95,4 +100,69 @@ pub struct SilentNode {
     pub name: String,
     /// The error.
     pub why: String,
+}
+
+/// Entries that a search may lack.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AuditGap {
+    /// The cause: `unreachable`, `former_member`, `lost_database`, `restored_database`, `older_version`, `evicted` or
+    /// `retention`. Later versions may add others.
+    #[schemars(with = "String")]
+    pub kind: GapKind,
+    /// The ID of the affected node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
+    /// The name of the affected node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// When the gap begins, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since_ms: Option<i64>,
+    /// When the gap ends, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until_ms: Option<i64>,
+}
+
+/// The cause of an [`AuditGap`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum GapKind {
+    /// The node's log could not be fetched.
+    Unreachable,
+    /// The node was removed without handing over its log.
+    FormerMember,
+    /// The node's database was lost or damaged.
+    LostDatabase,
+    /// The node's database was replaced by an older copy.
+    RestoredDatabase,
+    /// The node's version does not replicate its log.
+    OlderVersion,
+    /// The node deleted its oldest unreplicated entries.
+    Evicted,
+    /// The entries are past the retention period.
+    Retention,
+    /// A cause that only a later version knows.
+    #[serde(other)]
+    Other,
+}
+
+impl AuditGap {
+    /// Whether the gap overlaps a time range, which includes both ends.
+    pub fn overlaps(&self, since_ms: i64, until_ms: Option<i64>) -> bool {
+        self.until_ms.is_none_or(|end| end >= since_ms)
+            && self.since_ms.zip(until_ms).is_none_or(|(start, until)| start <= until)
+    }
+
+    /// Adds the gaps of another node or page. Gaps that differ only in their end become one.
+    pub fn merge(gaps: &mut Vec<AuditGap>, more: Vec<AuditGap>) {
+        for new in more {
+            match gaps
+                .iter_mut()
+                .find(|gap| (gap.kind, &gap.node, gap.since_ms) == (new.kind, &new.node, new.since_ms))
+            {
+                Some(gap) => gap.until_ms = gap.until_ms.max(new.until_ms),
+                None => gaps.push(new),
+            }
+        }
+    }
 }

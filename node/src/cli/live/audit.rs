@@ -5,7 +5,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use serde_json::Value;
-use symbolon_api::audit::{AuditLine, AuditLog, AuditQuery};
+use symbolon_api::audit::{AuditGap, AuditLine, AuditLog, AuditQuery, GapKind};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
@@ -22,8 +22,13 @@ const LATE_S: u64 = 15;
 const MAX_NEW: u32 = 1000;
 /// The most entries that a node returns for one request.
 const PAGE: usize = 1000;
-/// The greatest `--limit`, which is the number of entries that a node retains.
+/// The greatest `--limit`.
 const MAX_LIMIT: i64 = 500_000;
+/// How far back `--follow` looks for the entries of a node that was unreachable, in seconds.
+const MAX_OUTAGE_S: u64 = 3600;
+/// The most changed fields in a row of the table, and the most characters of each value.
+const MAX_CHANGES: usize = 5;
+const MAX_VALUE_CHARS: usize = 60;
 
 #[derive(clap::Args)]
 pub(in crate::cli) struct AuditArgs {
@@ -31,9 +36,12 @@ pub(in crate::cli) struct AuditArgs {
     /// their sign-ins.
     #[arg(long)]
     actor: Option<String>,
-    /// Show only entries whose subject contains this text.
+    /// Show only entries about this user, group or app, or whose subject contains this text.
     #[arg(long)]
     subject: Option<String>,
+    /// Show only entries by or about the user with exactly this name, former name or subject identifier.
+    #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    user: Option<String>,
     /// Show only rejected requests, such as failed sign-ins.
     #[arg(long)]
     failures: bool,
@@ -76,6 +84,7 @@ impl AuditArgs {
             return show::json(&lines.into_iter().map(|(_, json)| json).collect());
         }
         let mut columns = vec![field("time"), field("actor"), field("action"), field("subject"), field("outcome")];
+        columns.extend([field("address"), field("changes")]);
         if !self.here {
             columns.insert(1, column("node", "where"));
         }
@@ -91,6 +100,7 @@ impl AuditArgs {
             until: self.until_s.and_then(|seconds| i64::try_from(seconds).ok()),
             actor: self.actor.clone(),
             subject: self.subject.clone(),
+            user: self.user.clone(),
             failures: self.failures.then_some(true),
             // Older nodes do not link to a next page, so one more entry shows that the log continues.
             limit: Some((limit + 1).min(PAGE)),
@@ -112,12 +122,21 @@ impl AuditArgs {
                 let why = "this node runs an older version that does not support --failures: use an upgraded node";
                 return Err(Failure::Failed(why.into()));
             }
+            Err(Failure::Failed(why)) if why.contains("unknown field `user`") => {
+                let why = "this node runs an older version that does not support --user: use an upgraded node";
+                return Err(Failure::Failed(why.into()));
+            }
             reply => reply?,
         };
-        let mut lines = Vec::new();
+        let (mut lines, mut gaps) = (Vec::new(), Vec::new());
         let is_cut = loop {
             let log: AuditLog<Value> = reply.decode()?;
             silent.extend(log.silent.iter().flatten().map(|node| warning(&node.name, &node.why)));
+            let older =
+                AuditGap { kind: GapKind::OlderVersion, node: None, name: None, since_ms: None, until_ms: None };
+            let mut more = log.gaps.unwrap_or_else(|| vec![older]);
+            more.retain(|gap| !log.silent.iter().flatten().any(|silent| gap.node.as_ref() == Some(&silent.node)));
+            AuditGap::merge(&mut gaps, more);
             lines.extend(reply.items("lines")?);
             match log.next.as_deref().and_then(|next| next.split_once('?')) {
                 Some((_, query)) if lines.len() <= limit => reply = fetch(query).await?,
@@ -125,6 +144,7 @@ impl AuditArgs {
             }
         };
         lines.truncate(limit);
+        silent.extend(gaps.iter().map(describe_gap));
         silent.sort_unstable();
         silent.dedup();
         if is_cut {
@@ -145,7 +165,7 @@ impl AuditArgs {
         for line in &lines {
             told.remove(&key(line));
         }
-        let mut silent = Vec::new();
+        let (mut silent, mut complete_until) = (Vec::new(), from);
         loop {
             for sentence in now_silent.iter().filter(|sentence| !silent.contains(*sentence)) {
                 eprintln!("symbolon: {sentence}");
@@ -160,17 +180,65 @@ impl AuditArgs {
                     return Ok(()); // Nobody reads on.
                 }
             }
-            told.retain(|(at_ms, _)| at_ms / 1000 + 2 * LATE_S > from);
+            if silent.is_empty() {
+                complete_until = from;
+            }
+            complete_until = complete_until.max(from.saturating_sub(MAX_OUTAGE_S));
+            told.retain(|(at_ms, _)| at_ms / 1000 + 2 * LATE_S > complete_until);
             tokio::time::sleep(PAUSE).await;
             from = now().seconds().saturating_sub(LATE_S);
             (lines, now_silent) = self.read(node, Some(from), MAX_NEW).await?;
+            // A node that has returned may have entries from the whole outage.
+            if now_silent.len() < silent.len() {
+                (lines, now_silent) = self.read(node, Some(complete_until), MAX_LIMIT as u32).await?;
+            }
         }
     }
 }
 
-/// Tells a line from others.
-fn key((line, _): &(AuditLine, Value)) -> (u64, [Option<String>; 5]) {
-    (line.at_ms, [&line.location, &line.actor, &line.action, &line.subject, &line.session].map(Clone::clone))
+fn describe_gap(gap: &AuditGap) -> String {
+    let node = show::printable(gap.name.as_deref().unwrap_or("this node"));
+    let time = |at_ms: i64| date_time(Wall(at_ms.unsigned_abs()));
+    let until = time(gap.until_ms.unwrap_or_default());
+    let period = match gap.since_ms {
+        Some(since_ms) => format!("between {} and {until}", time(since_ms)),
+        None => format!("before {until}"),
+    };
+    let cause = match gap.kind {
+        GapKind::FormerMember => "was removed without handing over its audit log",
+        GapKind::LostDatabase => "lost its database",
+        GapKind::RestoredDatabase => "was restored from an older copy of its database",
+        GapKind::Evicted => "reached the size limit of its audit log",
+        GapKind::Unreachable => return format!("{node} is not a peer of this node, so its sign-ins are not shown"),
+        GapKind::OlderVersion => return format!("{node} runs an older version, so this search may miss entries"),
+        GapKind::Retention => return format!("changes {period} are past the retention period and may be missing"),
+        GapKind::Other => return "some entries may be missing: use the latest version for details".to_owned(),
+    };
+    format!("{node} {cause}, so its sign-ins and other unreplicated entries {period} may be missing")
+}
+
+/// Identifies an entry across requests.
+fn key((line, json): &(AuditLine, Value)) -> (u64, String) {
+    let fields = || ["where", "actor", "action", "subject", "session", "users"].map(|name| json[name].to_string());
+    (line.at_ms, json["entry_id"].as_str().map_or_else(|| fields().concat(), str::to_owned))
+}
+
+/// Summarizes old and new values, as in `users/eva disabled: no -> yes`.
+fn changes_in_words(changes: &[Value]) -> String {
+    let short = |value: &Value| {
+        let text = if value.as_array().is_some_and(Vec::is_empty) { "[]".to_owned() } else { show::words(value) };
+        let end = text.char_indices().nth(MAX_VALUE_CHARS).map(|(end, _)| end);
+        end.map_or_else(|| text.clone(), |end| format!("{}…", &text[..end]))
+    };
+    let shown = changes.iter().take(MAX_CHANGES).enumerate().map(|(index, change)| {
+        let [object, field, old, new] = ["object", "field", "old", "new"].map(|name| short(&change[name]));
+        match changes[..index].last().is_some_and(|previous| previous["object"] == change["object"]) {
+            true => format!("{field}: {old} -> {new}"),
+            false => format!("{object} {field}: {old} -> {new}"),
+        }
+    });
+    let more = (changes.len() > MAX_CHANGES).then(|| format!("{} more", changes.len() - MAX_CHANGES));
+    shown.chain(more).collect::<Vec<_>>().join("; ")
 }
 
 /// An audit line with its time and outcome formatted for people.
@@ -188,6 +256,7 @@ fn in_words((entry, mut line): (AuditLine, Value)) -> Value {
         (None, None) => "done".to_owned(),
     };
     line["outcome"] = outcome.into();
+    line["changes"] = line["changes"].as_array().map(|changes| changes_in_words(changes)).into();
     line
 }
 
@@ -210,5 +279,7 @@ fn subject_in_words(entry: &AuditLine) -> Option<String> {
 
 fn on_one_line(line: (AuditLine, Value)) -> String {
     let line = in_words(line);
-    ["time", "where", "actor", "action", "subject", "outcome"].map(|name| show::words(&line[name])).join("  ")
+    ["time", "where", "actor", "action", "subject", "outcome", "address", "changes"]
+        .map(|name| show::words(&line[name]))
+        .join("  ")
 }

@@ -78,6 +78,7 @@ pub(super) async fn list(
         limit: limit + 1 + cursor.map_or(0, |cursor| cursor.seen),
         ..TrailRequest::default()
     };
+    let wanted = wanted.with_users(&app, query.user.as_deref()).await;
     let (mut log, is_cut, searched_since_ms) = read(&app, &query, wanted).await?;
     let cursor = cursor.unwrap_or(Cursor::START);
     cursor.skip(&mut log.lines);
@@ -107,9 +108,15 @@ async fn read(
     wanted: TrailRequest,
 ) -> Result<(AuditLog<Value>, bool, Option<i64>), ApiError> {
     let Some(nodes) = &query.nodes else {
-        let lines = app.lines(Past { before: query.before, ..wanted.into() }).await;
-        let lines = lines.map_err(|problem| ApiError::new(503, "unavailable", problem))?;
-        return Ok((AuditLog { lines, silent: None, next: None }, false, None));
+        let unavailable = |problem: String| ApiError::new(503, "unavailable", problem);
+        let mut gaps = app.audit_coverage().await.map_err(unavailable)?.gaps;
+        gaps.retain(|gap| gap.overlaps(wanted.since_ms, wanted.until_ms));
+        let lines = app.lines(Past { before: query.before, by_time: false, ..wanted.into() }).await;
+        return Ok((
+            AuditLog { lines: lines.map_err(unavailable)?, silent: None, gaps: Some(gaps), next: None },
+            false,
+            None,
+        ));
     };
     if query.before.is_some() {
         let why =
@@ -117,14 +124,13 @@ async fn read(
         return Err(ApiError::new(400, "invalid", why));
     }
     let wanted = TrailRequest { limit: wanted.limit.min(MAX_LINES), ..wanted };
-    let Trails { mut lines, silent, complete_since_ms, searched_since_ms } = match nodes.as_str() {
+    let Trails { lines, silent, gaps, searched_since_ms } = match nodes.as_str() {
         "all" => trails::all(app, wanted).await,
         name => {
             let none = || ApiError::new(404, "not_found", format!("node {name:?} does not exist"));
             trails::one(app, name, wanted).await.ok_or_else(none)?
         }
     };
-    let is_cut = lines.len() >= MAX_LINES || complete_since_ms.is_some();
-    lines.retain(|line| line["at_ms"].as_i64() >= complete_since_ms);
-    Ok((AuditLog { lines, silent: Some(silent), next: None }, is_cut, searched_since_ms))
+    let is_cut = lines.len() >= MAX_LINES;
+    Ok((AuditLog { lines, silent: Some(silent), gaps: Some(gaps), next: None }, is_cut, searched_since_ms))
 }

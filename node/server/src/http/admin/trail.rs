@@ -79,7 +79,12 @@ pub(super) fn routes() -> Routes {
                 ("until?", "Returns only entries before this Unix time, in seconds.", integer()),
                 ("cursor?", "The position at which a page begins, from the previous page's `next` URL.", json!("")),
                 ("actor?", "Returns only entries with this actor, such as `user ada`.", json!("")),
-                ("subject?", "Returns only entries whose subject contains this text.", json!("")),
+                (
+                    "subject?",
+                    "Returns only entries about this user, group or app, or whose subject contains this text.",
+                    json!(""),
+                ),
+                ("user?", "Returns only entries by or about the user with this name or `sub`.", json!("")),
                 ("failures?", "Set to `true` to return only rejected requests.", json!(true)),
                 (
                     "limit?",
@@ -242,15 +247,12 @@ impl App {
     /// Lines of this node, the latest first, or why they cannot be read.
     pub(in crate::http) async fn lines(&self, past: Past) -> Result<Vec<Value>, String> {
         self.handle.noted().await;
-        let storage = self.storage.clone();
-        let read = self.blocking_pool.compute(move || storage.past(&past)).await.ok_or_else(|| "panic".to_owned());
-        let lines = read.and_then(|lines| lines.map_err(|problem| problem.to_string()));
+        let lines = self.read_audit_log(move |storage| storage.past(&past)).await?;
         let rendered = |(id, at_ms, line): (i64, i64, Vec<u8>)| {
             let mut line = serde_json::from_slice(&line).unwrap_or(Value::Null);
             (line["id"], line["at_ms"]) = (json!(id), json!(at_ms));
             line
         };
-        let lines = lines.map_err(|problem| format!("cannot read the audit log: {problem}"))?;
         Ok(lines.into_iter().map(rendered).collect())
     }
 }

@@ -1,5 +1,5 @@
-//! The audit trails of all nodes as one. Each node has a line about a change. Here the change has one line, from the node where somebody made it, or
-//! from the nodes that received it if that one does not answer.
+//! Merges the audit logs of all nodes. Each node first returns its own entries and all replicated ones. If an author's
+//! log is unavailable, the receipts that its peers logged stand in for the changes without a replicated entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,22 +7,23 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use symbolon_api::audit::SilentNode;
+use symbolon_api::audit::{AuditGap, GapKind, SilentNode};
 use symbolon_core::crdt::NodeId;
 use symbolon_core::query::MAX_ANSWER_BYTES;
 use symbolon_core::state::NodeRecord;
 use tokio::task::JoinSet;
 
-use super::failure_scan::{FailureScan, is_failure};
+use super::audit_gaps::{self, Coverage, gap};
+use super::filter_scan::FilterScan;
 use super::node_name::name_or_id;
 use crate::http::App;
 use crate::http::peer::query::trail::KIND;
-use crate::runtime::ports::{Authors, Past};
+use crate::runtime::ports::{Authors, LinePosition, Past, SearchedLine};
 
-/// The timeout for each node's answer. Nodes are asked at most twice, so callers wait at most twice this long.
+/// The timeout for each node's answer. A node that misses it is not asked again in the same search.
 const PATIENCE: Duration = Duration::from_secs(3);
 
-/// How long the log of an older node is searched for failures. The next page continues the search.
+/// How long the log of an older node is scanned. The next page continues the search.
 const SCAN_MS: u64 = 1000;
 
 /// How far the clocks of nodes may differ: the line of a node that received a change can be this much older than the change itself.
@@ -49,31 +50,66 @@ pub(in crate::http) struct TrailRequest {
     /// The actor's name, to match lines that have only their address as the actor. Older builds ignore this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::http) proven: Option<String>,
-    /// Whether only failures are wanted. Older builds ignore this field, so their logs are [scanned](FailureScan).
+    /// Whether only failures are wanted. Older builds ignore this field, so their logs are [scanned](FilterScan).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(in crate::http) failures: bool,
     pub(in crate::http) limit: usize,
     /// Which nodes made the changes that the lines are about.
     #[serde(default)]
     pub(in crate::http) authors: Authors,
+    /// See [`Past::users`]. Older builds ignore this field and the following ones.
+    #[serde(default)]
+    pub(in crate::http) users: Vec<String>,
+    #[serde(default)]
+    pub(in crate::http) subject_users: Vec<String>,
+    #[serde(default)]
+    pub(in crate::http) actor_users: Vec<String>,
+    #[serde(default)]
+    pub(in crate::http) replicated: bool,
+    /// Requests an [`Answer`] instead of an array of entries.
+    #[serde(default)]
+    pub(in crate::http) coverage: bool,
 }
 
 /// The audit lines of several nodes, and the nodes that did not answer.
+#[derive(Default)]
 pub(in crate::http) struct Trails {
     /// The latest first.
     pub(in crate::http) lines: Vec<Value>,
     /// The nodes that did not answer, each with the reason.
     pub(in crate::http) silent: Vec<SilentNode>,
-    /// If a node's response reached the size limit, the time before which lines may be missing.
-    pub(in crate::http) complete_since_ms: Option<i64>,
-    /// If the search of an older node's log was interrupted, the time that it reached. `lines` has no earlier entries,
+    /// The entries that may be missing, including those of the silent nodes.
+    pub(in crate::http) gaps: Vec<AuditGap>,
+    /// If a time or size limit interrupted a node's search, the time that it reached. `lines` has no earlier entries,
     /// and the next page begins before this time even if this one is not full.
     pub(in crate::http) searched_since_ms: Option<i64>,
 }
 
-type LinesByNode = BTreeMap<NodeId, Result<Vec<Value>, String>>;
+/// One node's result.
+#[derive(Default, Deserialize)]
+struct Answer {
+    lines: Vec<Value>,
+    /// `None` if it was not requested, or the node runs an older build.
+    coverage: Option<Coverage>,
+    /// See [`Trails::searched_since_ms`].
+    #[serde(skip)]
+    searched_since_ms: Option<i64>,
+}
+
+type Answers = BTreeMap<NodeId, Result<Answer, String>>;
 
 impl TrailRequest {
+    /// Whether an entry matches the filters that older builds ignore.
+    pub(super) fn passes_newer_filters(&self, line: &Value) -> bool {
+        (!self.failures || SearchedLine::of(line).is_failure())
+            && (self.users.is_empty() || SearchedLine::of(line).involves(&self.users))
+    }
+
+    /// Whether the search is for an actor such as `node n2`, which stands for the receipts of that node's changes.
+    fn is_for_receipts(&self) -> bool {
+        self.actor.as_deref().is_some_and(|actor| actor.starts_with("node "))
+    }
+
     /// Whether a line is not later than `until_ms`.
     fn is_until(&self, line: &Value) -> bool {
         self.until_ms.is_none_or(|until| line["at_ms"].as_i64().is_some_and(|at| at <= until))
@@ -90,81 +126,201 @@ impl TrailRequest {
 
 impl From<TrailRequest> for Past {
     fn from(request: TrailRequest) -> Past {
-        let TrailRequest { since_ms, until_ms, actor, subject, also, acting, proven, failures, limit, authors } =
-            request;
-        Past { before: None, since_ms, until_ms, actor, subject, also, acting, proven, failures, limit, authors }
+        Past {
+            since_ms: request.since_ms,
+            until_ms: request.until_ms,
+            actor: request.actor,
+            subject: request.subject,
+            also: request.also,
+            acting: request.acting,
+            proven: request.proven,
+            failures: request.failures,
+            limit: request.limit,
+            authors: request.authors,
+            users: request.users,
+            subject_users: request.subject_users,
+            actor_users: request.actor_users,
+            replicated: request.replicated,
+            by_time: true,
+            ..Past::default()
+        }
+    }
+}
+
+impl Trails {
+    /// Adds a node's gaps or its failure, and returns its entries.
+    fn record(&mut self, app: &App, node: NodeId, answer: Result<Answer, String>) -> Vec<Value> {
+        let view = app.handle.view();
+        match answer {
+            Ok(Answer { lines, coverage, searched_since_ms }) => {
+                let older = || vec![gap(&view, GapKind::OlderVersion, node)];
+                AuditGap::merge(&mut self.gaps, coverage.map_or_else(older, |coverage| coverage.gaps));
+                self.searched_since_ms = self.searched_since_ms.max(searched_since_ms);
+                lines
+            }
+            Err(why) => {
+                self.gaps.push(gap(&view, GapKind::Unreachable, node));
+                self.silent.push(SilentNode {
+                    node: node.to_string(),
+                    name: name_or_id(&view, node).to_string(),
+                    why,
+                });
+                Vec::new()
+            }
+        }
+    }
+
+    /// Sorts the entries, and removes copies and what is outside the requested range.
+    fn trim(&mut self, wanted: &TrailRequest) {
+        let Trails { lines, gaps, searched_since_ms, .. } = self;
+        gaps.retain(|gap| gap.overlaps(wanted.since_ms, wanted.until_ms));
+        lines.retain(|line| wanted.is_until(line) && line["at_ms"].as_i64() >= *searched_since_ms);
+        lines.sort_by_cached_key(|line| {
+            let [at_ms, id] = ["at_ms", "id"].map(|name| line[name].as_i64().unwrap_or_default());
+            // The author's own row precedes its copies.
+            (std::cmp::Reverse(LinePosition::new(at_ms, line["entry_id"].as_str(), id)), line["node"].is_string())
+        });
+        lines.dedup_by(|line, kept| line["entry_id"].is_string() && line["entry_id"] == kept["entry_id"]);
+        lines.truncate(wanted.limit);
+    }
+
+    /// Adds the receipts that match a request, each once, unless a replicated entry covers them.
+    async fn add_receipts(&mut self, app: &Arc<App>, nodes: &mut BTreeSet<NodeId>, request: TrailRequest) {
+        let change = |line: &Value, author: &str| Some((line[author].as_str()?.to_owned(), line["at_ms"].as_i64()?));
+        let receipt = |line: &Value| ["node", "written_ms", "entries", "entry_id"].map(|name| line[name].to_string());
+        let covered: BTreeSet<_> = self.lines.iter().filter_map(|line| change(line, "origin")).collect();
+        let mut seen: BTreeSet<_> = self.lines.iter().map(receipt).collect();
+        let names = Names::of(app);
+        for (node, answer) in ask(app, nodes.clone(), &request).await {
+            let Ok(Answer { mut lines, .. }) = answer else {
+                nodes.remove(&node);
+                self.record(app, node, answer);
+                continue;
+            };
+            for line in lines.iter_mut().filter(|line| line["written_ms"].is_i64()) {
+                line["at_ms"] = line["written_ms"].clone();
+            }
+            let has_more = lines.len() >= request.limit || is_cut(&lines, request.limit);
+            let reached_ms = complete_since_ms(&lines);
+            // An older node cannot apply these conditions itself.
+            lines.retain(|line| {
+                let is_covered = change(line, "node").is_some_and(|change| covered.contains(&change));
+                request.passes_newer_filters(line) && (line["entry_id"].is_string() || !is_covered)
+            });
+            if has_more && lines.len() < request.limit {
+                self.searched_since_ms = self.searched_since_ms.max(reached_ms);
+            }
+            for line in lines.into_iter().filter(|line| seen.insert(receipt(line))) {
+                let author = line["node"].as_str().unwrap_or_default().to_owned();
+                self.lines.push(names.place(&author, line));
+            }
+        }
     }
 }
 
 /// The latest lines of the whole cluster, each once.
 pub(in crate::http) async fn all(app: &Arc<App>, wanted: TrailRequest) -> Trails {
-    let own = app.handle.view().identity.node;
-    let everybody = app.members.others().into_iter().chain([own]);
-    let (first, searched_since_ms) =
-        ask(app, everybody, &TrailRequest { authors: Authors::This, ..wanted.clone() }).await;
-    let answered: BTreeSet<NodeId> = first.iter().filter(|(_, told)| told.is_ok()).map(|(node, _)| *node).collect();
-    // An actor such as `node a` stands for changes that came from that node. Lines about those are at the nodes that received them.
-    let names_node = wanted.actor.as_deref().is_some_and(|actor| actor.starts_with("node "));
-    let told: Vec<NodeId> = answered.iter().copied().filter(|_| !names_node).collect();
-    // Nodes have to read all their lines to find those about others' changes, so they are not asked if all authors answered themselves.
-    let has_told_all = app.handle.view().cells.vector().iter().all(|(author, _)| told.contains(&author.node));
-    // A rejected request changes nothing, so only its own node has an entry for it.
-    let heard_from = answered.iter().copied().filter(|_| !has_told_all && !wanted.failures);
-    let others = Authors::Others(told.iter().map(ToString::to_string).collect());
-    let since_ms = wanted.since_ms.max(last_wanted(&first, wanted.limit).unwrap_or(i64::MIN));
-    let (second, _) = ask(app, heard_from, &TrailRequest { since_ms, authors: others, ..wanted.clone() }).await;
+    let wanted = TrailRequest { authors: Authors::This, replicated: true, ..wanted };
+    let answers = ask_members(app, &TrailRequest { coverage: true, ..wanted.clone() }).await;
+    let mut answered: BTreeSet<NodeId> =
+        answers.iter().filter(|(_, answer)| answer.is_ok()).map(|(node, _)| *node).collect();
+    let coverages = answers.values().flatten().filter_map(|answer| answer.coverage.as_ref());
+    let mut available = answered.clone();
+    available.extend(coverages.flat_map(|coverage| &coverage.handed_over));
+    let gaps = audit_gaps::of_other_nodes(app, |node| answers.contains_key(node) || available.contains(node));
+    let (mut trails, names) = (Trails { gaps, ..Trails::default() }, Names::of(app));
+    for (node, answer) in answers {
+        let (lines, node) = (trails.record(app, node, answer), node.to_string());
+        trails.lines.extend(lines.into_iter().map(|line| names.place(&node, line)));
+    }
+    trails.trim(&wanted);
+    for request in receipt_requests(app, &trails, &available, &wanted) {
+        trails.add_receipts(app, &mut answered, request).await;
+    }
+    trails.trim(&wanted);
+    // A replicated entry looks the same, whichever node returned it.
+    for line in trails.lines.iter_mut().filter_map(Value::as_object_mut) {
+        if line.contains_key("entry_id") && line.remove("node").is_some() {
+            line.remove("written_ms");
+        }
+    }
+    trails
+}
 
-    let names = Names::of(app);
-    let silent = first.iter().filter_map(|(node, told)| Some(names.silent(*node, told.as_ref().err()?))).collect();
-    let complete_since_ms = first.values().flatten().filter_map(|lines| cut_at_ms(lines, wanted.limit)).max();
-    let made = first.into_iter().flat_map(|(node, told)| {
-        let node = node.to_string();
-        told.unwrap_or_default().into_iter().map(move |line| (node.clone(), line))
+/// The requests for the changes of the authors whose logs are not `available`, or were lost for a period.
+fn receipt_requests(
+    app: &App,
+    trails: &Trails,
+    available: &BTreeSet<NodeId>,
+    wanted: &TrailRequest,
+) -> Vec<TrailRequest> {
+    // A rejected request changes nothing, so it has no receipt.
+    if wanted.failures {
+        return Vec::new();
+    }
+    // Receipts that precede a full page would be cut off. Older nodes compare the time of receipt.
+    let has_older = trails.gaps.iter().any(|gap| gap.kind == GapKind::OlderVersion);
+    let last = trails.lines.last().filter(|_| trails.lines.len() >= wanted.limit);
+    let last_ms = last.and_then(|line| line["at_ms"].as_i64()).unwrap_or(i64::MIN);
+    let since_ms = wanted.since_ms.max(last_ms.saturating_sub(if has_older { CLOCKS_DIFFER_MS } else { 0 }));
+    let except = |nodes| TrailRequest { since_ms, authors: Authors::Others(nodes), ..wanted.clone() };
+    if wanted.is_for_receipts() {
+        return vec![except(Vec::new())];
+    }
+    let ids = || available.iter().map(ToString::to_string);
+    let is_loss = |gap: &&AuditGap| gap.kind == GapKind::LostDatabase || gap.since_ms.is_some();
+    let losses = trails.gaps.iter().filter(is_loss).filter(|gap| gap.overlaps(since_ms, None));
+    let requests = losses.map(|gap| TrailRequest {
+        since_ms: since_ms.max(gap.since_ms.unwrap_or(i64::MIN)),
+        until_ms: wanted.until_ms.into_iter().chain(gap.until_ms).min(),
+        ..except(ids().filter(|id| gap.node.as_ref() != Some(id)).collect())
     });
-    let mut lines: Vec<Value> = made.chain(heard(second)).map(|(node, line)| names.place(&node, line)).collect();
-    lines.retain(|line| wanted.is_until(line) && line["at_ms"].as_i64() >= searched_since_ms);
-    lines.sort_by_key(|line| std::cmp::Reverse((line["at_ms"].as_i64(), line["id"].as_i64())));
-    lines.truncate(wanted.limit);
-    Trails { lines, silent, complete_since_ms, searched_since_ms }
+    let lacks_author = app.handle.view().cells.vector().iter().any(|(author, _)| !available.contains(&author.node));
+    requests.chain(lacks_author.then(|| except(ids().collect()))).collect()
 }
 
-/// The time of a response's last line, if the size limit may have ended the response before `limit` lines.
-pub(super) fn cut_at_ms(lines: &[Value], limit: usize) -> Option<i64> {
+/// Whether the size limit may have ended a response before `limit` lines.
+pub(super) fn is_cut(lines: &[Value], limit: usize) -> bool {
     let bytes = || lines.iter().map(|line| line.to_string().len()).sum::<usize>();
-    let is_cut = lines.len() < limit && bytes() + LINE_ROOM_BYTES > MAX_ANSWER_BYTES;
-    lines.last().filter(|_| is_cut)?["at_ms"].as_i64()
+    lines.len() < limit && bytes() + LINE_ROOM_BYTES > MAX_ANSWER_BYTES
 }
 
-/// The time since which lines about others' changes are wanted, if there are `limit` lines already: older ones would be cut off.
-fn last_wanted(answers: &LinesByNode, limit: usize) -> Option<i64> {
-    let lines = answers.values().flatten().flatten();
-    let mut times: Vec<i64> = lines.filter_map(|line| line["at_ms"].as_i64()).collect();
-    times.sort_unstable_by(|one, other| other.cmp(one));
-    times.get(limit.checked_sub(1)?).map(|last| last.saturating_sub(CLOCKS_DIFFER_MS))
+/// The time since which a truncated response is complete. If all its entries have one timestamp, the remaining ones
+/// with that timestamp are skipped, so that the next page makes progress.
+fn complete_since_ms(lines: &[Value]) -> Option<i64> {
+    let times = || lines.iter().filter_map(|line| line["at_ms"].as_i64());
+    Some(times().min()?.saturating_add(1).min(times().max()?))
 }
 
 /// The latest lines of one node, as it holds them. `None` if no node has this name or id.
 pub(in crate::http) async fn one(app: &Arc<App>, node: &str, wanted: TrailRequest) -> Option<Trails> {
-    let names = Names::of(app);
+    let (names, wanted) = (Names::of(app), TrailRequest { coverage: true, ..wanted });
     let own = app.handle.view().identity.node;
     let is_meant = |id: &NodeId| names.means(&id.to_string(), node);
     let found = app.members.others().into_iter().chain([own]).find(is_meant)?;
-    let (mut answers, searched_since_ms) = ask(app, [found], &wanted).await;
-    let (id, told) = answers.pop_first()?;
-    let silent = told.as_ref().err().map(|why| names.silent(id, why)).into_iter().collect();
-    let place = |line| names.place(&id.to_string(), line);
-    let mut lines = told.unwrap_or_default();
-    lines.retain(|line| line["at_ms"].as_i64() >= searched_since_ms);
-    let complete_since_ms = cut_at_ms(&lines, wanted.limit);
-    Some(Trails { lines: lines.into_iter().map(place).collect(), silent, complete_since_ms, searched_since_ms })
+    let (id, answer) = ask(app, [found], &wanted).await.pop_first()?;
+    let mut trails = Trails::default();
+    trails.lines =
+        trails.record(app, id, answer).into_iter().map(|line| names.place(&id.to_string(), line)).collect();
+    trails.trim(&wanted);
+    Some(trails)
 }
 
-/// Asks several nodes at the same time, perhaps this one among them. Also returns [`Trails::searched_since_ms`].
-async fn ask(
-    app: &Arc<App>,
-    nodes: impl IntoIterator<Item = NodeId>,
-    wanted: &TrailRequest,
-) -> (LinesByNode, Option<i64>) {
+/// Asks this node and its peers, except those that are known to be unreachable.
+async fn ask_members(app: &Arc<App>, wanted: &TrailRequest) -> Answers {
+    let (own, peers) = (app.handle.view().identity.node, app.members.others());
+    let stats = if peers.is_empty() { None } else { app.handle.report().await };
+    let (down, up): (Vec<NodeId>, Vec<NodeId>) = peers.into_iter().partition(|node| {
+        let peer = stats.as_ref().and_then(|stats| stats.peers.get(node));
+        peer.is_some_and(|peer| peer.failures > 0 && peer.failures_unheard > 0)
+    });
+    let mut answers = ask(app, up.into_iter().chain([own]), wanted).await;
+    answers.extend(down.into_iter().map(|node| (node, Err("the last attempt to reach the node failed".to_owned()))));
+    answers
+}
+
+/// Asks several nodes at the same time, perhaps this one among them.
+async fn ask(app: &Arc<App>, nodes: impl IntoIterator<Item = NodeId>, wanted: &TrailRequest) -> Answers {
     let mut asked = JoinSet::new();
     for node in nodes {
         let (app, wanted) = (app.clone(), wanted.clone());
@@ -174,59 +330,47 @@ async fn ask(
         });
     }
     // The tasks do not panic, so all answers arrive here.
-    let (mut answers, mut searched_since_ms) = (LinesByNode::new(), None);
+    let mut answers = Answers::new();
     while let Some(answer) = asked.join_next().await {
-        let Ok((node, answer)) = answer else { continue };
-        searched_since_ms = searched_since_ms.max(answer.as_ref().ok().and_then(|(_, since_ms)| *since_ms));
-        answers.insert(node, answer.map(|(lines, _)| lines));
+        answers.extend(answer.ok());
     }
-    (answers, searched_since_ms)
+    answers
 }
 
-/// The matching lines of one node, and the time that the search reached if it was interrupted.
-async fn search(app: &App, node: NodeId, wanted: TrailRequest) -> Result<(Vec<Value>, Option<i64>), String> {
+/// Searches the log of one node.
+async fn search(app: &App, node: NodeId, wanted: TrailRequest) -> Result<Answer, String> {
     if node == app.handle.view().identity.node {
-        return Ok((app.lines(wanted.into()).await?, None));
+        let coverage = if wanted.coverage { Some(app.audit_coverage().await?) } else { None };
+        return Ok(Answer { lines: app.lines(wanted.into()).await?, coverage, searched_since_ms: None });
     }
     let deadline_ms = app.clock.now().tick.0 + SCAN_MS;
-    let lines = fetch(app, node, &wanted).await?;
-    if !wanted.failures || lines.iter().all(is_failure) {
-        return Ok((lines, None));
+    let answer = fetch(app, node, &wanted).await?;
+    let is_older = wanted.coverage && answer.coverage.is_none();
+    if !is_older || answer.lines.iter().all(|line| wanted.passes_newer_filters(line)) {
+        let searched_since_ms = complete_since_ms(&answer.lines).filter(|_| is_cut(&answer.lines, wanted.limit));
+        return Ok(Answer { searched_since_ms, ..answer });
     }
-    let mut scan = FailureScan::new(&wanted);
+    let mut scan = FilterScan::new(&wanted);
     loop {
         let page = fetch(app, node, &scan.request).await?;
-        let searched_since_ms = scan.examine(page);
+        let searched_since_ms = scan.examine(page.lines);
         if searched_since_ms.is_none() || app.clock.now().tick.0 >= deadline_ms {
-            return Ok((scan.found, searched_since_ms));
+            return Ok(Answer { lines: scan.found, coverage: None, searched_since_ms });
         }
     }
 }
 
 /// Sends one request to a peer.
-async fn fetch(app: &App, node: NodeId, wanted: &TrailRequest) -> Result<Vec<Value>, String> {
+async fn fetch(app: &App, node: NodeId, wanted: &TrailRequest) -> Result<Answer, String> {
     let question = serde_json::to_vec(wanted).map_err(|problem| problem.to_string())?;
-    let answer = app.members.ask(node, KIND, &question).await.map_err(|silence| silence.to_string())?;
-    let lines =
-        serde_json::from_slice(&answer).map_err(|problem| format!("the node's response is invalid: {problem}"))?;
-    wanted.judge(lines)
-}
-
-/// Lines about changes that came from elsewhere, each once, with the node that made the change.
-fn heard(answers: LinesByNode) -> Vec<(String, Value)> {
-    let mut told = BTreeSet::new();
-    let mut lines = Vec::new();
-    for mut line in answers.into_values().flat_map(Result::unwrap_or_default) {
-        let author = line["node"].as_str().unwrap_or_default().to_owned();
-        let (written, entries) = (line["written_ms"].as_i64(), line["entries"].to_string());
-        if told.insert((author.clone(), written, entries)) {
-            if let Some(written) = written {
-                line["at_ms"] = json!(written);
-            }
-            lines.push((author, line));
-        }
-    }
-    lines
+    let json = app.members.ask(node, KIND, &question).await.map_err(|silence| silence.to_string())?;
+    let answer = match json.starts_with(b"[") {
+        true => serde_json::from_slice(&json).map(|lines| Answer { lines, ..Answer::default() }),
+        false => serde_json::from_slice(&json),
+    };
+    let mut answer = answer.map_err(|problem| format!("the node's response is invalid: {problem}"))?;
+    answer.lines.retain(Value::is_object);
+    Ok(Answer { lines: wanted.judge(answer.lines)?, ..answer })
 }
 
 /// The names of nodes, by their ids.
@@ -246,11 +390,6 @@ impl Names {
         Names(view.nodes.iter().map(|(node, record)| (node.to_string(), called(*node, record))).collect())
     }
 
-    /// The name, or the id of a node that is not known any more.
-    fn of_node<'a>(&'a self, node: &'a str) -> &'a str {
-        self.0.get(node).map_or(node, |called| &called.alone)
-    }
-
     /// Whether the typed text identifies this node. If several nodes share a name, the first is found.
     fn means(&self, node: &str, typed: &str) -> bool {
         node == typed || self.0.get(node).is_some_and(|called| [&*called.name, &*called.alone].contains(&typed))
@@ -258,12 +397,9 @@ impl Names {
 
     /// Adds to an audit line the node at which its event happened.
     fn place(&self, node: &str, mut line: Value) -> Value {
-        line["where"] = json!(self.of_node(node));
+        let node = line["origin"].as_str().unwrap_or(node);
+        let name = self.0.get(node).map(|called| &*called.alone).or(line["origin_name"].as_str());
+        line["where"] = json!(name.unwrap_or(node));
         line
-    }
-
-    fn silent(&self, node: NodeId, why: &str) -> SilentNode {
-        let id = node.to_string();
-        SilentNode { name: self.of_node(&id).to_owned(), node: id, why: why.to_owned() }
     }
 }

@@ -16,18 +16,22 @@ pub(super) async fn answer(app: &Arc<App>, query: &Query) -> Result<Vec<u8>, Str
     let mut wanted: TrailRequest =
         serde_json::from_slice(&query.question).map_err(|e| format!("invalid request: {e}"))?;
     wanted.limit = wanted.limit.min(MAX_LINES);
+    let (start, end) = match wanted.coverage {
+        true => (format!(r#"{{"coverage":{},"lines":["#, serde_json::json!(app.audit_coverage().await?)), "]}"),
+        false => ("[".to_owned(), "]"),
+    };
     let lines = app.lines(wanted.into()).await?;
-    let mut answer = vec![b'['];
+    let mut answer = start.clone().into_bytes();
     for line in lines {
         let line = line.to_string();
-        if answer.len() + line.len() + 2 > MAX_ANSWER_BYTES {
+        if answer.len() + line.len() + end.len() >= MAX_ANSWER_BYTES {
             break;
         }
-        if answer.len() > 1 {
+        if answer.len() > start.len() {
             answer.push(b',');
         }
         answer.extend_from_slice(line.as_bytes());
     }
-    answer.push(b']');
+    answer.extend_from_slice(end.as_bytes());
     Ok(answer)
 }

@@ -1,47 +1,41 @@
-//! Finds the failures in the audit log of a node whose build ignores that filter, by reading its log page by page.
+//! Applies the filters that an older node ignores, by reading its audit log page by page.
 
 use serde_json::Value;
 
 use super::trail::MAX_LINES;
-use super::trails::{TrailRequest, cut_at_ms};
-use crate::runtime::ports::SUPPRESSED_REFUSALS;
-
-/// Whether an entry is a rejected request, or counts rejected requests that were not recorded.
-pub(super) fn is_failure(line: &Value) -> bool {
-    !line["refused"].is_null() || line["action"] == SUPPRESSED_REFUSALS
-}
+use super::trails::{TrailRequest, is_cut};
 
 /// A search in progress, from the latest entry backwards.
-pub(super) struct FailureScan {
+pub(super) struct FilterScan {
     /// The request for the next page.
     pub(super) request: TrailRequest,
-    /// The failures so far, the latest first.
+    /// The matches so far, the latest first.
     pub(super) found: Vec<Value>,
-    limit: usize,
+    wanted: TrailRequest,
     /// The ID of the oldest entry that was examined.
     last_id: i64,
 }
 
-impl FailureScan {
-    pub(super) fn new(wanted: &TrailRequest) -> FailureScan {
+impl FilterScan {
+    pub(super) fn new(wanted: &TrailRequest) -> FilterScan {
         let request = TrailRequest { failures: false, limit: MAX_LINES, ..wanted.clone() };
-        FailureScan { request, found: Vec::new(), limit: wanted.limit, last_id: i64::MAX }
+        FilterScan { request, found: Vec::new(), wanted: wanted.clone(), last_id: i64::MAX }
     }
 
-    /// Examines the response to [`FailureScan::request`]. Returns `None` if the search is complete, and otherwise the
+    /// Examines the response to [`FilterScan::request`]. Returns `None` if the search is complete, and otherwise the
     /// time since which all entries have been examined.
     pub(super) fn examine(&mut self, page: Vec<Value>) -> Option<i64> {
-        let is_last = page.len() < MAX_LINES && cut_at_ms(&page, MAX_LINES).is_none();
+        let is_last = page.len() < MAX_LINES && !is_cut(&page, MAX_LINES);
         let (oldest_ms, former_id) = (page.last().and_then(|line| line["at_ms"].as_i64()), self.last_id);
         // Pages overlap, because a request can only name a time.
         for line in page {
             let Some(id) = line["id"].as_i64().filter(|id| *id < self.last_id) else { continue };
             self.last_id = id;
-            if is_failure(&line) && self.found.len() < self.limit {
+            if self.wanted.passes_newer_filters(&line) && self.found.len() < self.wanted.limit {
                 self.found.push(line);
             }
         }
-        let oldest_ms = oldest_ms.filter(|_| !is_last && self.found.len() < self.limit)?;
+        let oldest_ms = oldest_ms.filter(|_| !is_last && self.found.len() < self.wanted.limit)?;
         // If entries with one timestamp fill a whole page, the remaining ones with that timestamp are skipped.
         let until_ms = oldest_ms.saturating_sub(i64::from(self.last_id == former_id));
         self.request.until_ms = Some(until_ms);
@@ -66,7 +60,7 @@ mod tests {
     #[test]
     fn scan_finds_each_failure_once_and_reports_how_far_it_has_read() {
         for (entries_per_ms, limit) in [(1, 100), (7, 100), (500, 100), (7, 5), (7, 1)] {
-            let mut scan = FailureScan::new(&TrailRequest { failures: true, limit, ..TrailRequest::default() });
+            let mut scan = FilterScan::new(&TrailRequest { failures: true, limit, ..TrailRequest::default() });
             let failures = (1..=8).rev().map(|number| number * 400);
             while let Some(since_ms) = scan.examine(page(&scan.request, entries_per_ms)) {
                 let mut examined = failures.clone().filter(|id| id / entries_per_ms >= since_ms);
@@ -79,7 +73,7 @@ mod tests {
 
     #[test]
     fn scan_ends_if_more_than_a_page_of_entries_share_a_timestamp() {
-        let mut scan = FailureScan::new(&TrailRequest { failures: true, limit: 100, ..TrailRequest::default() });
+        let mut scan = FilterScan::new(&TrailRequest { failures: true, limit: 100, ..TrailRequest::default() });
         assert!((0..10).any(|_| scan.examine(page(&scan.request, 2000)).is_none()));
     }
 }

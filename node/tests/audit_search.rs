@@ -1,0 +1,97 @@
+//! Searches of the audit log by user, the merging of entries and receipts, and the gaps that a search reports.
+
+use serde_json::{Value, json};
+use symbolon_core::time::Wall;
+
+use crate::common::World;
+use crate::common::browser::html;
+use crate::link_journeys::{self, command};
+
+/// Stores an entry with this timestamp.
+async fn store(world: &World, at_ms: u64, entry: Value) {
+    world.node.handle.note(&serde_json::from_value(entry).expect("an entry"), Wall(at_ms));
+    world.node.handle.noted().await;
+}
+
+async fn search(world: &World, query: &str) -> Value {
+    world.json("GET", &format!("/api/admin/audit?nodes=all&{query}"), None).await.expect(200).json()
+}
+
+/// The values of a field in a list, separated by spaces.
+fn each(list: &Value, field: &str) -> String {
+    list.as_array().into_iter().flatten().filter_map(|item| item[field].as_str()).collect::<Vec<_>>().join(" ")
+}
+
+async fn world() -> (World, u64) {
+    let (world, _) = link_journeys::world(Default::default()).await;
+    world.login("alice", "alice123").await.expect(200);
+    let now_ms = search(&world, "limit=1").await["lines"][0]["at_ms"].as_u64().expect("a sign-in");
+    (world, now_ms)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn released_entries_of_a_renamed_and_deleted_user_are_found_under_each_name() {
+    let (world, now_ms) = world().await;
+    let entries = [
+        json!({ "actor": "anonymous at ::1", "action": "token", "subject": "wiki", "details": { "user": "eva" } }),
+        json!({ "actor": "user eva", "action": "ldap_bind", "subject": "mail" }),
+        json!({ "actor": "operator", "action": "apply", "entries": ["memberships/eva in finance"] }),
+        json!({ "actor": "operator", "action": "rename_user", "entries": ["aliases/user in eva in berg"] }),
+        json!({ "actor": "operator", "action": "edit_group", "subject": "eva", "entries": ["groups/eva"] }),
+        json!({ "actor": "operator", "action": "add_user", "subject": "evan" }),
+    ];
+    for (age_ms, entry) in (0..).zip(entries) {
+        store(&world, now_ms - age_ms, entry).await;
+    }
+    for (query, actions) in [
+        ("user=eva", "token ldap_bind apply rename_user"),
+        ("user=Berg", "token ldap_bind apply rename_user"),
+        ("subject=berg", "token ldap_bind apply rename_user"),
+        ("subject=eva", "token ldap_bind apply rename_user edit_group add_user"),
+        ("actor=berg", "token ldap_bind"),
+        ("subject=finance", "apply"),
+        ("user=eva&subject=wiki", "token"),
+        ("user=wiki", ""),
+    ] {
+        assert_eq!(each(&search(&world, query).await["lines"], "action"), actions, "{query}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_is_reported_and_only_receipts_without_an_entry_fill_it() {
+    let (world, now_ms) = world().await;
+    assert_eq!(search(&world, "").await["gaps"], json!([]));
+    let node = world.node.handle.view().identity.node.to_string();
+    for (age_ms, subject) in [(9000, "case-before"), (4000, "case-covered"), (3000, "case-lost")] {
+        let at_ms = now_ms - age_ms;
+        let entry =
+            json!({ "actor": "node n", "action": "changed", "subject": subject, "node": node, "written_ms": at_ms });
+        store(&world, now_ms, entry).await;
+    }
+    let id = "5f".repeat(16);
+    let entry =
+        json!({ "actor": "user ada", "action": "put", "subject": "case-entry", "entry_id": id, "origin": node });
+    store(&world, now_ms - 4000, entry).await;
+    let restore = json!({ "actor": "operator", "action": "restore_backup", "written_ms": now_ms - 5000 });
+    store(&world, now_ms - 2000, restore).await;
+
+    let log = search(&world, "subject=case-").await;
+    assert_eq!(each(&log["lines"], "subject"), "case-lost case-entry");
+    assert_eq!(each(&log["gaps"], "kind"), "restored_database");
+    for range in [format!("since={}", now_ms / 1000), format!("until={}", now_ms / 1000 - 6)] {
+        assert_eq!(search(&world, &range).await["gaps"], json!([]), "{range}");
+    }
+    for path in ["/ui/audit?q=none", "/ui/audit/export?q=none", "/ui/audit/export?q=none&format=jsonl"] {
+        assert!(html(&world.json("GET", path, None).await.expect(200)).contains("restored"), "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_prints_the_address_and_the_old_and_new_values() {
+    let (world, _) = world().await;
+    for name in ["One", "Two"] {
+        world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(200);
+    }
+    let table = command(&world, &["audit", "--user", "bob"]).await;
+    assert!(table.contains("127.0.0.1") && table.contains("name: One -> Two"), "{table}");
+}
