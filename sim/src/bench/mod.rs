@@ -1,6 +1,7 @@
 //! Benchmarks: a node against bare handlers on the same machine in the same run, and a cluster against its goals. A
 //! missed goal is shown in the table but does not change the exit code, because a busy machine misses goals too.
 
+mod audit;
 mod bare;
 mod bare_flow;
 mod criterion;
@@ -42,7 +43,7 @@ pub struct Bench {
     /// Measures only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Part>,
-    /// The number of users for the `pages` benchmark, which also creates one app per 100 users.
+    /// The number of users for the `pages` and `audit` benchmarks, which also create one app per 100 users.
     #[arg(long)]
     people: Option<u64>,
     /// Writes the figures to this file, as JSON.
@@ -71,6 +72,8 @@ enum Part {
     Import,
     /// Response times of console pages with 100,000 users and 1,000 apps, while users are continuously updated.
     Pages,
+    /// Response times of audit searches and reports, and memory usage, with 100,000 users and 1,000,000 audit entries.
+    Audit,
     /// Resource usage of a node with 64,000 and 640,000 active grants that have single-use refresh tokens.
     Grants,
     /// Seeds per CPU-second in core and turmoil mode.
@@ -100,6 +103,8 @@ struct Pace {
     people: u64,
     /// How often a browser asks for each page.
     visits: usize,
+    /// The number of entries that are added to the audit log.
+    audit_entries: u64,
 }
 
 const FULL: Pace = Pace {
@@ -112,6 +117,7 @@ const FULL: Pace = Pace {
     grants: &[64_000, 640_000],
     people: 100_000,
     visits: 300,
+    audit_entries: 1_000_000,
 };
 const QUICK: Pace = Pace {
     slice: Duration::from_millis(500),
@@ -123,6 +129,7 @@ const QUICK: Pace = Pace {
     grants: &[128, 1_280],
     people: 2_000,
     visits: 20,
+    audit_entries: 10_000,
 };
 
 pub fn bench(arguments: &Bench) -> Result<Ended> {
@@ -159,6 +166,9 @@ pub fn bench(arguments: &Bench) -> Result<Ended> {
     }
     if wanted(Part::Pages) {
         figures.extend(runtime.block_on(pages::measure(&pace))?);
+    }
+    if wanted(Part::Audit) {
+        figures.extend(runtime.block_on(audit::measure(&pace))?);
     }
     if wanted(Part::Grants) {
         figures.extend(runtime.block_on(grants::measure(&pace))?);

@@ -25,7 +25,7 @@ use crate::worlds::live::{Cluster, Layout, proc};
 const WANTED_MS: f64 = 50.0;
 /// The number of people or apps that are added at the same time.
 const AT_ONCE: usize = 64;
-const PEOPLE_PER_APP: u64 = 100;
+pub(super) const PEOPLE_PER_APP: u64 = 100;
 /// The number of apps that have one person's consent, and the number of people who are denied access to one app.
 const MANY: usize = 100;
 /// The number of overviews that are open at the same time.
@@ -38,7 +38,7 @@ const LAST: [&str; 10] =
 const RARE: &str = "Augusta Lovelace";
 /// The names of two groups: one contains everybody, the other one person in a hundred.
 const EVERYBODY: &str = "everybody";
-const TEAM: &str = "team";
+pub(super) const TEAM: &str = "team";
 
 /// Measures each page of a node with these people.
 pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
@@ -150,7 +150,7 @@ async fn pages(api: &Api, admin: &Session, app: &str) -> Result<Vec<Page>> {
     Ok(pages.into_iter().map(|(name, path)| Page { name, path, times_us: Vec::new() }).collect())
 }
 
-async fn get(api: &Api, session: &Session, path: &str) -> Result<String> {
+pub(super) async fn get(api: &Api, session: &Session, path: &str) -> Result<String> {
     let (cookie, accept) = (Some(session.cookie.clone()), ("accept", "text/html".to_owned()));
     let call = HttpRequest { path: path.to_owned(), cookie, headers: vec![accept], ..HttpRequest::default() };
     let reply = api.http().send(&call).await?;
@@ -168,7 +168,7 @@ async fn post(api: &Api, session: &Session, body: &Value) -> Result<()> {
 }
 
 /// Adds all people and apps. Returns the id of one app, from which many people are kept out.
-async fn fill(api: &Api, admin: &Session, people: u64, apps: u64) -> Result<String> {
+pub(super) async fn fill(api: &Api, admin: &Session, people: u64, apps: u64) -> Result<String> {
     for group in [EVERYBODY, TEAM] {
         api.put(admin, "groups", group, &json!({ "description": "Benchmark group" })).await?;
     }
@@ -207,7 +207,7 @@ async fn add_on(api: Api, admin: Session, from: u64) -> Result<()> {
     Ok(())
 }
 
-fn login_name(number: u64) -> String {
+pub(super) fn login_name(number: u64) -> String {
     let (first, last) = names(number);
     let plain = |name: &str| name.chars().filter(char::is_ascii).collect::<String>().to_lowercase();
     format!("{}.{}.{number}", plain(first), plain(last))

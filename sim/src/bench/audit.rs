@@ -1,0 +1,121 @@
+//! Measures searches and reports on a node with many users and a long audit log, and the memory that the log costs.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::{Context, Result};
+use serde_json::json;
+use symbolon_core::replica::{Row, Table};
+use symbolon_core::time::Wall;
+use symbolon_core::wire::audit;
+use symbolon_server::date::date_time;
+use symbolon_server::runtime::clock::SystemClock;
+use symbolon_server::runtime::ports::Clock;
+use symbolon_server::storage::store::SqliteStorage;
+
+use super::Pace;
+use super::figure::{Figure, Wanted};
+use super::pages::{PEOPLE_PER_APP, TEAM, fill, get, login_name};
+use crate::numbers::quantile;
+use crate::report::remark;
+use crate::worlds::live::cluster::{PASSWORD, USER};
+use crate::worlds::live::{Cluster, Layout, proc};
+
+const WANTED_MS: f64 = 100.0;
+/// The memory that the long log may add. This allows for the variation between two starts.
+const WANTED_MIB: f64 = 16.0;
+/// The period that the log covers.
+const PERIOD_MS: u64 = 300 * 86_400_000;
+const BATCH: u64 = 5000;
+
+pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
+    let mut cluster = Cluster::lay_out(&Layout { tls: false, ..Layout::of(1) }).await?;
+    cluster.start().await?;
+    let (node, now) = (&cluster.nodes()[0], SystemClock::default().now().wall);
+    remark(&format!("creating {} users …", pace.people));
+    let admin = node.api.login(USER, PASSWORD).await?;
+    let app = fill(&node.api, &admin, pace.people, pace.people.div_ceil(PEOPLE_PER_APP)).await?;
+    let pages = pages(pace, &app, now);
+    node.stop().await?;
+    let (_, short_mib) = visit(&cluster, &pages, pace.visits / 10).await?;
+
+    remark(&format!("adding {} audit entries …", pace.audit_entries));
+    node.stop().await?;
+    let storage = SqliteStorage::new(node.database(), cluster.dir().join("peers"), Arc::new(SystemClock::default()));
+    let (mut database, _) = storage.open_database(|_| ())?;
+    for batch in 0..pace.audit_entries / BATCH {
+        let numbers = batch * BATCH..(batch + 1) * BATCH;
+        database.commit(&numbers.map(|number| entry(pace, &app, now, number)).collect::<Vec<_>>())?;
+    }
+    drop(database);
+
+    let (mut figures, long_mib) = visit(&cluster, &pages, pace.visits).await?;
+    cluster.end().await?;
+    figures.push(Figure::new("audit.resident", long_mib, "MiB"));
+    figures
+        .push(Figure::new("audit.resident.growth", long_mib - short_mib, "MiB").wanted(Wanted::AtMost(WANTED_MIB)));
+    Ok(figures)
+}
+
+fn pages(pace: &Pace, app: &str, now: Wall) -> Vec<(&'static str, String)> {
+    let (user, midway) = (login_name(pace.people / 2 + 7), date_time(Wall(now.0 - PERIOD_MS / 2)));
+    vec![
+        ("latest", "/ui/audit".to_owned()),
+        ("older", format!("/ui/audit?until={}", &midway[..10])),
+        ("user", format!("/ui/audit?q={user}")),
+        ("user.exact", format!("/api/admin/audit?nodes=all&user={user}")),
+        ("actor", format!("/ui/audit?who={user}")),
+        ("group", format!("/ui/audit?q={TEAM}")),
+        ("app", format!("/ui/audit?q={app}")),
+        ("app.failures", format!("/ui/audit?q={app}&failures=true")),
+        ("failures", "/ui/audit?failures=true".to_owned()),
+        ("no_match", "/ui/audit?q=nobody".to_owned()),
+    ]
+}
+
+/// Starts the node and requests each page. Returns the response times, and the resident memory in MiB.
+async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Result<(Vec<Figure>, f64)> {
+    cluster.restart(0).await?;
+    let (node, mut figures) = (&cluster.nodes()[0], Vec::new());
+    let admin = node.api.login(USER, PASSWORD).await?;
+    for (name, path) in pages {
+        let mut times_us = Vec::new();
+        for _ in 0..visits {
+            let begin = Instant::now();
+            get(&node.api, &admin, path).await?;
+            times_us.push(u32::try_from(begin.elapsed().as_micros())?);
+        }
+        times_us.sort_unstable();
+        let p99_ms = f64::from(quantile(&times_us, 0.99).unwrap_or_default()) / 1000.0;
+        figures.push(Figure::new(format!("audit.{name}.p99"), p99_ms, "ms").wanted(Wanted::AtMost(WANTED_MS)));
+    }
+    let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
+    Ok((figures, resident as f64 / f64::from(1 << 20)))
+}
+
+/// Half of the entries are a peer's changes that arrive up to an hour late. The others are tokens and sign-ins.
+fn entry(pace: &Pace, app: &str, now: Wall, number: u64) -> Row {
+    let index = number * 7919 % pace.people;
+    let (user, id, peer) = (login_name(index), format!("{number:032x}"), "5f".repeat(16));
+    let (mut at_ms, visitor) =
+        (now.0 - PERIOD_MS + PERIOD_MS / pace.audit_entries * number, "anonymous at 192.0.2.1");
+    let mut entry = match (number + number / pace.people) % 10 {
+        0 => {
+            json!({ "actor": visitor, "action": "login", "subject": user, "refused": "incorrect username or password" })
+        }
+        1 | 2 => json!({ "actor": visitor, "action": "login", "subject": user, "session": id }),
+        3 | 4 => json!({ "actor": visitor, "action": "token", "subject": app, "details": { "user": user } }),
+        _ => {
+            at_ms -= number * 104_729 % 3_600_000;
+            let object = format!("users/{user}");
+            json!({
+                "actor": "operator", "action": "edit_user", "subject": user, "entries": [object],
+                "changes": [{ "object": object, "field": "name", "old": null, "new": format!("Name {number}") }],
+                "entry_id": id, "origin": peer, "origin_name": "n2", "node": peer, "written_ms": at_ms,
+            })
+        }
+    };
+    (entry["users"], entry["subs"]) = (json!([user]), json!([format!("{index:036x}")]));
+    entry["address"] = json!("192.0.2.1");
+    Row { table: Table::Audit, key: audit::key(Wall(at_ms), 0), value: Some(entry.to_string().into_bytes()) }
+}
