@@ -313,6 +313,10 @@ pub enum Mutant {
     DarkLogoIgnored,
     RemovedProviderKeepsSessions,
     SettingsAppliedOnlyLocally,
+    ClusterLifetimeIgnored,
+    ForbiddenAddressConfirmed,
+    PasswordChangeUnannounced,
+    RetentionUnguarded,
     // Declarative configuration.
     ApplyIgnoresOwner,
     ApplyRemovesShared,

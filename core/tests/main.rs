@@ -130,6 +130,7 @@ mod revocation;
 mod role_groups;
 mod saml;
 mod settings;
+mod settings_general;
 
 /// Cargo does not look for tests in this folder, so a file that is missing above would never run.
 #[test]

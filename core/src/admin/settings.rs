@@ -121,6 +121,7 @@ impl SectionUpdate {
             return Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem));
         }
         self.check_kerberos(state)?;
+        self.check_restrictions(state)?;
         if self.section == SectionName::Keycloak && !self.settings.list("realms").is_empty() {
             state.check_keycloak_support(SaveSettings::UNSUPPORTED)?;
         }
@@ -136,6 +137,24 @@ impl SectionUpdate {
             original_issuer: self.original_issuer(state),
         };
         Ok(Some(Change::put(self.section.to_string(), &value)?))
+    }
+
+    /// Refuses a new lifetime or profile restriction while a member would ignore it. Removing one always works.
+    fn check_restrictions(&self, state: &View) -> Result<(), Refusal> {
+        let SectionName::General(section) = self.section else { return Ok(()) };
+        let is_new = section.keys().any(|key| {
+            key.restriction(Some(&self.settings))
+                .is_some_and(|new| Some(new) != key.restriction(self.based_on.as_ref()))
+        });
+        let older = Vec::from_iter(state.members_without(Capability::GENERAL_SETTINGS)).join(", ");
+        if !is_new || older.is_empty() {
+            return Ok(());
+        }
+        let problem = format!(
+            "these nodes run a version that does not enforce this setting: {older}. Upgrade them first, or expel those \
+             that no longer exist"
+        );
+        Err(Refusal::invalid(SaveSettings::UNSUPPORTED, problem))
     }
 
     /// Refuses Kerberos and HBAC while a member would ignore them, and an HBAC group that grants a role.
@@ -234,11 +253,17 @@ impl Decision for RemoveSettings {
         let Some(current) = state.section(section) else {
             return match section {
                 SectionName::Upstream(name) => Err(Refusal::not_found("provider", name.as_str()).into()),
-                SectionName::Mail | SectionName::Directory | SectionName::Pages | SectionName::Keycloak => {
-                    Ok(((), Vec::new()))
-                }
+                SectionName::Mail
+                | SectionName::Directory
+                | SectionName::Pages
+                | SectionName::Keycloak
+                | SectionName::General(_) => Ok(((), Vec::new())),
             };
         };
+        if let SectionName::General(_) = section {
+            // A removal would win over a stricter concurrent edit, so this is an edit that restores the defaults.
+            return Ok(((), vec![Change::put(section.to_string(), &StoredSection::default())?]));
+        }
         let mut values = current.settings.values.clone();
         values.retain(|key, _| section.identity_keys().contains(&key.as_str()));
         values.extend(current.settings.subject_source());

@@ -29,7 +29,7 @@ impl Decision for KeepInBrowser {
         let stays = self.stays && on.state.lets_people_stay();
         let mut session = Session { in_browser: true, stays, ..self.session.clone() };
         if stays {
-            session.expires = on.now.wall.after(on.state.config.tokens.stay_ttl);
+            session.expires = on.now.wall.after(on.state.stay_ttl());
         }
         let cookie = session::cookie(on, &session).ok_or(LoginFault::NotReady)?;
         Ok((LoggedIn { cookie, session }, Vec::new()))
@@ -47,6 +47,6 @@ impl View {
     /// Whether people can stay signed in beyond the usual lifetime of sessions. An older build that ends a session by its
     /// id remembers that only for the usual lifetime, so nobody stays while one is a member.
     pub fn lets_people_stay(&self) -> bool {
-        self.config.tokens.stay_ttl > self.config.tokens.session_ttl && self.older_members().is_empty()
+        self.stay_ttl() > self.session_ttl() && self.older_members().is_empty()
     }
 }

@@ -15,6 +15,7 @@ pub mod imported;
 mod kerberos;
 mod link;
 mod listing;
+mod notification;
 pub mod operator;
 mod own_profile;
 mod passkey;
@@ -58,6 +59,7 @@ pub use link::{
     MakeMailedLink, NewPasskeyByLink, Opened, ReadLink, UseLink,
 };
 pub use listing::ListSession;
+pub use notification::{CredentialEvent, CredentialNotice};
 pub use own_profile::{
     CancelEmailChange, ConfirmEmailChange, EmailConfirmation, EmailLink, EmailLinkFault, ReadEmailLink,
     RequestEmailChange, SetDisplayName,

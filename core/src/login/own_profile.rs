@@ -18,6 +18,8 @@ use crate::state::{Activity, DataKey, EmailChange, Member, Profile, Sub, User, V
 use crate::time::Wall;
 
 const LABEL: &[u8] = b"symbolon email change v1";
+const MANAGED_BY_ADMINISTRATORS: &str =
+    "your organization manages this part of your profile: ask an administrator to change it";
 /// The lifetime of a confirmation link.
 const LINK_TTL_MS: u64 = 24 * 3600 * 1000;
 
@@ -136,6 +138,9 @@ impl Decision for SetDisplayName {
         if name == user.profile.name {
             return Ok(((), Vec::new()));
         }
+        if !on.state.allows_name_change() {
+            return Err(Invalid::new("name", MANAGED_BY_ADMINISTRATORS).into());
+        }
         let profile = Profile { chosen_name: name.clone(), name, sub: Some(user.sub), ..user.profile.clone() };
         profile.check()?;
         let change = Change::edit_profile(on.state, key, &profile);
@@ -162,6 +167,9 @@ impl Decision for RequestEmailChange {
         let (user, key) = (user_of(on, &self.session)?, &self.session.user);
         check_unmanaged(on.state, key, "email")?;
         let address = email_address(&self.address)?;
+        if !on.state.may_choose_address(key, &address) {
+            return Err(Invalid::new("email", MANAGED_BY_ADMINISTRATORS).into());
+        }
         if user.profile.verified_address() == Some(&address) {
             return Err(Invalid::new("email", "this is already your verified email address").into());
         }

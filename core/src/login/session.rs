@@ -151,7 +151,7 @@ pub fn seal(on: &Context<'_>, user: &str, sub: Sub, amr: &[&str]) -> Option<(Zer
         user: user.to_owned(),
         sub,
         authenticated: now,
-        expires: now.after(view.config.tokens.session_ttl),
+        expires: now.after(view.session_ttl()),
         known: view.cutoffs(&Subject::of_user(user)),
         amr: amr.iter().map(|&way| way.to_owned()).collect(),
         in_browser: false,

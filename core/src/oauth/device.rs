@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 
-use super::authorize::{MAX_SCOPE_BYTES, OFFLINE_TTL, UNKNOWN_SCOPES, dropped, granted_with_defaults};
+use super::authorize::{MAX_SCOPE_BYTES, UNKNOWN_SCOPES, dropped, granted_with_defaults};
 use super::claims::OFFLINE_ACCESS;
 use super::client::authenticate;
 use super::grants::{
@@ -255,7 +255,7 @@ impl Decision for AnswerDevice {
             return Err(Stop::Missing(wanted, DeviceFault::Barred));
         }
         let stays_connected = pending.asked.scope.split(' ').any(|name| name == OFFLINE_ACCESS);
-        let ends = if stays_connected { on.now.wall.after(OFFLINE_TTL) } else { self.session.expires };
+        let ends = if stays_connected { on.now.wall.after(on.state.offline_ttl()) } else { self.session.expires };
         let sign_in = SignIn { ends, ..SignIn::new(on, &self.session, &self.client, String::new()) };
         let allowed = Allowed { grant: *on.crypto.bytes(), sign_in, redemption: *on.crypto.bytes() };
         let allowed = codec::bytes_of(&allowed);

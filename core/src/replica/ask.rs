@@ -12,6 +12,7 @@ use crate::ask::{
     WriteConcern,
 };
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
+use crate::login::CredentialNotice;
 use crate::login::exposure::{Channel, end_acceptances};
 use crate::mutants::{self, Mutant};
 use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
@@ -192,7 +193,9 @@ impl Replica {
             return self.answer(call, Err(why), Default::default());
         }
         let (mut basis, touched) = (Basis::default(), self.touched_by(&asked, &changes));
+        let notices = CredentialNotice::all_for(&changes, self.journal.head());
         changes.into_iter().for_each(|change| self.change(change, &mut basis));
+        self.notify(notices);
         self.account_for(&asked, &basis, touched);
         let answer = Next::Decide(Box::new(asked));
         self.journal.hold(Held::Answer { call, answer, concern: Some(BY_MOST), basis });
@@ -218,9 +221,11 @@ impl Replica {
         let touched = self.touched_by(asked, &changes);
         // Spending a single-use factor is part of a sign-in, which has its own audit entry.
         let is_audited = !changes.iter().all(Change::spends_factor);
+        let notices = CredentialNotice::all_for(&changes, self.journal.head());
         for change in changes {
             self.change(change, &mut basis);
         }
+        self.notify(notices);
         if basis.changed() && self.recovery.awaited_since().is_some() {
             self.record_imports(); // The request may have created a user whom the users file also names.
         }

@@ -8,6 +8,7 @@ use super::recording;
 use crate::ask::Actor;
 use crate::crdt::{Incarnation, NodeId};
 use crate::fault::Reject;
+use crate::login::CredentialNotice;
 use crate::state::Unconfirmed;
 use crate::time::Wall;
 
@@ -32,6 +33,12 @@ pub enum Fact {
         /// What it concerned.
         #[serde(skip)]
         subject: String,
+    },
+    /// A request changed a user's password or factors, and the user must be notified.
+    CredentialsChanged {
+        /// The notification.
+        #[serde(skip)]
+        notice: CredentialNotice,
     },
     /// A peer's delta was merged.
     Merged {

@@ -21,6 +21,7 @@ mod imports;
 mod incarnation;
 mod keys;
 mod merge;
+mod notices;
 mod parts;
 mod policies;
 mod pull;

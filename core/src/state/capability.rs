@@ -29,6 +29,8 @@ impl Capability {
 
     /// The node applies replicated settings.
     pub const SETTINGS: Capability = Capability(6);
+    /// The node applies the sections `accounts`, `lifetimes`, `backups` and `audit`.
+    pub const GENERAL_SETTINGS: Capability = Capability(30);
 
     /// The node enforces the cluster's policies.
     pub const POLICIES: Capability = Capability(7);
@@ -87,6 +89,7 @@ impl Capability {
         Self::FIELD_MERGE,
         Self::RECENT_SIGN_IN,
         Self::SETTINGS,
+        Self::GENERAL_SETTINGS,
         Self::POLICIES,
         Self::API_TOKENS,
         Self::RENAMES,

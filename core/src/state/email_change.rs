@@ -2,13 +2,14 @@
 
 use minicbor::{Decode, Encode};
 
+use super::name::email_address;
 use super::text::check_text;
 use super::{
     Collection, Credential, CredentialKind, Member, Requirements, Revocable, Sub, Subject, Validity, View, enforce,
 };
 use crate::config::Upstream;
 use crate::fault::Invalid;
-use crate::mutants::Mutant;
+use crate::mutants::{self, Mutant};
 use crate::time::Wall;
 
 /// An address that awaits confirmation, stored under the user's key. Only the latest request is stored, so it
@@ -85,7 +86,15 @@ impl View {
         let pending = self.of_user::<EmailChange>(name, name)?;
         // A first address is set without a cutoff, and older builds never write one.
         let is_superseded = user.profile.email != pending.former;
-        (!is_superseded && self.recorded_validity(&(name, pending), now).is_ok()).then_some(pending)
+        let is_allowed =
+            self.may_choose_address(name, &pending.address) || mutants::on(Mutant::ForbiddenAddressConfirmed);
+        (is_allowed && !is_superseded && self.recorded_validity(&(name, pending), now).is_ok()).then_some(pending)
+    }
+
+    /// Whether the settings let a user confirm this normalized address. Users can always verify their current one.
+    pub(crate) fn may_choose_address(&self, name: &str, address: &str) -> bool {
+        let current = || email_address(self.user(name)?.profile.email.as_deref()?).ok();
+        self.allows_email_change() || current().as_deref() == Some(address)
     }
 
     /// The source that manages a user's profile; `None` if the user may edit it.

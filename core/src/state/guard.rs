@@ -1,14 +1,18 @@
 //! Who may change the members of a collection. Every line of [`TABLE`](super::TABLE) names one [`Guard`].
 
+use super::general_settings::AUDIT_RETENTION;
 use super::{
     ApiToken, AppPassword, Exposure, Member, Membership, Namespace, ObjectKind, Ownership, Passkey, Permission,
-    Profile, TokenGrant, UpstreamIdentity, Value, View, status,
+    Profile, StoredSection, TokenGrant, UpstreamIdentity, Value, View, status,
 };
 use crate::crdt::Cell;
 use crate::mutants::{self, Mutant};
 
 const CHANGE: &[Permission] = &[Permission::Change];
 const ADMINISTRATORS: &[Permission] = &[Permission::Granted(TokenGrant::Administrators)];
+/// Deleting audit entries can hide who became an administrator, so it requires the same grant.
+const SHORTER_RETENTION: &[Permission] =
+    &[Permission::Granted(TokenGrant::Settings), Permission::Granted(TokenGrant::Administrators)];
 const NO_TOKEN: &[Permission] = &[Permission::Never];
 
 /// The permissions that an administrative request needs to change a member of a collection. Administrators and the
@@ -123,8 +127,14 @@ pub(super) fn app_password_status(state: &View, id: &str, _: Option<&Value>) -> 
     if state.has_role(AppPassword::user_of(id)) { CHANGE } else { &[Permission::RevokeAppPasswords] }
 }
 
-pub(super) fn section(state: &View, id: &str, _: Option<&Value>) -> &'static [Permission] {
-    state.section_permissions(id)
+pub(super) fn section(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    let days = AUDIT_RETENTION.value(value.and_then(Value::read::<StoredSection>).map(|it| &it.settings));
+    let is_shortened = id == AUDIT_RETENTION.section.name() && days < state.setting(&AUDIT_RETENTION);
+    if is_shortened && !mutants::on(Mutant::RetentionUnguarded) {
+        SHORTER_RETENTION
+    } else {
+        state.section_permissions(id)
+    }
 }
 
 /// A record decides what a later, possibly more privileged, `apply` grants, restores or removes. It therefore needs the
@@ -133,6 +143,7 @@ pub(super) fn ownership(state: &View, id: &str, value: Option<&Value>) -> &'stat
     match Ownership::parse(id) {
         _ if mutants::on(Mutant::OwnershipUnguarded) => CHANGE,
         Some((ObjectKind::Scope | ObjectKind::App, ..)) => CHANGE,
+        Some((ObjectKind::Settings, section, _)) if section == AUDIT_RETENTION.section.name() => SHORTER_RETENTION,
         Some((ObjectKind::Settings, section, _)) => state.section_permissions(section),
         Some((ObjectKind::Group, group, _)) => {
             let groups = [group];

@@ -33,6 +33,7 @@ impl View {
                 && self.ids(*collection, "").next().is_some()
         }) || self.ignores_kerberos(record)
             || self.ignores_realms(record)
+            || self.ignores_general_settings(record)
             || self.ignores_role_groups(record)
     }
 
@@ -41,6 +42,13 @@ impl View {
         !record.capabilities.contains(&Capability::ROLE_GROUPS)
             && record.node != self.identity.node
             && self.stored_role_groups().any(|groups| groups.revisions.is_some())
+    }
+
+    /// Whether the cluster sets a lifetime or forbids profile changes, and a peer's build would not.
+    fn ignores_general_settings(&self, record: &NodeRecord) -> bool {
+        !record.capabilities.contains(&Capability::GENERAL_SETTINGS)
+            && record.node != self.identity.node
+            && self.has_general_restrictions()
     }
 
     /// Whether the cluster serves Keycloak realms, whose apps would receive the wrong issuer from a peer's build.

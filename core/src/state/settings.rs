@@ -7,7 +7,7 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use super::{Collection, Member};
+use super::{Capability, Collection, GeneralSection, Member};
 use crate::fault::Invalid;
 use crate::mutants::{self, Mutant};
 
@@ -34,6 +34,8 @@ pub enum SectionName {
     Upstream(String),
     /// `keycloak`: the Keycloak realms whose URLs the cluster serves.
     Keycloak,
+    /// `accounts`, `lifetimes`, `backups` or `audit`.
+    General(GeneralSection),
 }
 
 /// The value of one key.
@@ -99,6 +101,9 @@ impl SectionName {
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         let is_valid =
             |name: &&str| (1..=MAX_PROVIDER_NAME_BYTES).contains(&name.len()) && name.bytes().all(is_plain);
+        if let Some(section) = GeneralSection::ALL.into_iter().find(|section| section.name() == name) {
+            return Some(SectionName::General(section));
+        }
         match name {
             "mail" => Some(SectionName::Mail),
             "directory" => Some(SectionName::Directory),
@@ -111,7 +116,7 @@ impl SectionName {
     /// The keys that determine whose accounts a source of users reports. Empty for sections that are no such source.
     pub fn identity_keys(&self) -> &'static [&'static str] {
         match self {
-            SectionName::Mail | SectionName::Pages | SectionName::Keycloak => &[],
+            SectionName::Mail | SectionName::Pages | SectionName::Keycloak | SectionName::General(_) => &[],
             SectionName::Directory => &["urls", "id"],
             SectionName::Upstream(_) => &["type", "issuer", "base_url"],
         }
@@ -124,8 +129,13 @@ impl SectionName {
             (SectionName::Mail, _) => MAIL_OAUTH,
             (SectionName::Directory, _) => &["urls", "plain", "ca", "bind_dn"],
             (SectionName::Upstream(_), _) => &["type", "issuer", "base_url", "token_endpoint", "client_id"],
-            (SectionName::Pages | SectionName::Keycloak, _) => &[],
+            (SectionName::Pages | SectionName::Keycloak | SectionName::General(_), _) => &[],
         }
+    }
+
+    /// The capability of the builds that apply this section.
+    pub fn capability(&self) -> Capability {
+        if matches!(self, SectionName::General(_)) { Capability::GENERAL_SETTINGS } else { Capability::SETTINGS }
     }
 
     /// Whether users sign in through this section's server.
@@ -141,6 +151,7 @@ impl fmt::Display for SectionName {
             SectionName::Directory => f.write_str("directory"),
             SectionName::Pages => f.write_str("pages"),
             SectionName::Keycloak => f.write_str("keycloak"),
+            SectionName::General(section) => f.write_str(section.name()),
             SectionName::Upstream(name) => write!(f, "upstream.{name}"),
         }
     }
@@ -211,7 +222,7 @@ impl SectionSettings {
                 (SectionName::Mail, _) => has("oauth_token_url"),
                 (SectionName::Directory, _) => has("bind_dn"),
                 (SectionName::Upstream(_), _) => true,
-                (SectionName::Pages | SectionName::Keycloak, _) => false,
+                (SectionName::Pages | SectionName::Keycloak | SectionName::General(_), _) => false,
             };
             let binding = section.secret_binding(key);
             match self.first_difference(stored, binding).filter(|_| !mutants::on(Mutant::SecretFollowsServer)) {

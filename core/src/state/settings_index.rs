@@ -111,7 +111,7 @@ impl View {
         match name {
             SectionName::Mail => is_local("mail"),
             SectionName::Pages => is_local("pages"),
-            SectionName::Keycloak => false,
+            SectionName::Keycloak | SectionName::General(_) => false,
             SectionName::Directory => self.config.directory.is_some() || is_local("directory"),
             SectionName::Upstream(name) => self.config.upstreams.iter().any(|own| own.name == *name),
         }

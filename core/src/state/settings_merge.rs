@@ -59,6 +59,13 @@ impl MergedSection {
                 is_suspended |= !settings.restrict(&other.settings);
             }
         }
+        if let (None, SectionName::General(section)) = (merged, name) {
+            for key in section.keys() {
+                let strictest = versions.iter().map(|it| &it.settings).max_by_key(|it| key.rank(it))?;
+                settings.values.remove(key.name);
+                settings.values.extend(strictest.values.get(key.name).map(|it| (key.name.to_owned(), it.clone())));
+            }
+        }
         // If every version manages a group, the provider must still remove its members when no mapping is left.
         let mapped = |version: &&StoredSection| {
             BTreeSet::from_iter(version.settings.mappings().into_iter().map(|(_, group)| group))
@@ -76,7 +83,8 @@ impl MergedSection {
         });
         let is_contested =
             merged.map_or(versions.iter().any(|other| *other != winner), |(merge, _)| !merge.conflicts.is_empty());
-        Some(MergedSection { settings, is_contested, is_suspended, provider })
+        let is_reset = matches!(name, SectionName::General(_)) && settings.values.is_empty() && !is_contested;
+        (!is_reset).then_some(MergedSection { settings, is_contested, is_suspended, provider })
     }
 }
 
@@ -129,7 +137,7 @@ impl SectionSettings {
             ..Upstream::default()
         };
         match section {
-            SectionName::Mail | SectionName::Pages | SectionName::Keycloak => None,
+            SectionName::Mail | SectionName::Pages | SectionName::Keycloak | SectionName::General(_) => None,
             SectionName::Directory => Some(Upstream {
                 name: DIRECTORY.into(),
                 issuer: DIRECTORY.into(),

@@ -228,7 +228,7 @@ impl View {
     pub fn section_permissions(&self, section: &str) -> &'static [Permission] {
         const SETTINGS: Permission = Permission::Granted(TokenGrant::Settings);
         match section {
-            "pages" | "policies" => &[SETTINGS],
+            "pages" | "policies" | "accounts" | "lifetimes" | "backups" | "audit" => &[SETTINGS],
             // The mail server receives the password links of help desk members, but never those of administrators.
             "mail" if self.memberships_in(&[self.helper_group()]).next().is_none() => &[SETTINGS],
             // A provider or the directory decides who signs in as a user, and can map its groups to roles.

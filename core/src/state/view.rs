@@ -141,11 +141,6 @@ impl JwsSigner {
 }
 
 impl View {
-    /// How long replicated audit entries are kept.
-    pub fn audit_retention(&self) -> std::time::Duration {
-        std::time::Duration::from_secs(365 * 24 * 3600)
-    }
-
     /// The key that signs with this algorithm here. There is none until it is active, and none for an algorithm that the configuration
     /// does not name.
     pub fn jws_signer(&self, algorithm: JwsAlgorithm) -> Option<JwsSigner> {

@@ -121,7 +121,7 @@ impl Draft<'_> {
         let applied = recorded.as_ref().or(current.filter(|_| self.is_unchanged_since_older_run(T::COLLECTION)));
         let is_forced = self.overwrites() || self.is_foreign || mutants::on(Mutant::ApplyReversesProtection);
         let problem = "the files cannot be combined with a change that was made outside them: update the files, or use --overwrite";
-        let lifetime_s = self.state.config.tokens.access_ttl.as_secs();
+        let lifetime_s = self.state.access_ttl().as_secs();
         let (result, stricter) = match current.filter(|current| !is_forced && *current != wanted) {
             Some(current) => keep_protective_changes(applied, wanted, current, lifetime_s)
                 .ok_or_else(|| Invalid::new("conflict", problem))?,

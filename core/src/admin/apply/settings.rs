@@ -8,8 +8,8 @@ use super::Fields;
 use super::draft::{Draft, Drafted};
 use super::objects::fields_of;
 use crate::admin::{RemoveSettings, SaveSettings, SetPolicies};
-use crate::ask::{Actor, Refusal};
-use crate::state::{ClusterPolicies, Editable, SectionName, SectionSettings, StoredSection, View};
+use crate::ask::{Actor, Change, Refusal};
+use crate::state::{ClusterPolicies, Editable, ObjectKind, SectionName, SectionSettings, StoredSection, View};
 
 /// The one section that is not a [`SectionName`].
 pub(super) const POLICIES: &str = "policies";
@@ -19,8 +19,15 @@ pub(super) fn identity(state: &View, key: &str) -> Option<String> {
     if key == POLICIES {
         return state.stored_policies().next().map(|_| String::new());
     }
-    let name = SectionName::parse(key).filter(|name| state.section(name).is_some())?;
+    let name =
+        SectionName::parse(key).filter(|name| state.section(name).is_some() || is_managed_general(state, name))?;
     state.stored_sections(&name).iter().map(|value| value.removals).max().map(|count| count.to_string())
+}
+
+/// Whether a configuration manages this general section. Restoring its defaults is then an edit, and not a deletion.
+fn is_managed_general(state: &View, name: &SectionName) -> bool {
+    matches!(name, SectionName::General(_))
+        && !state.ownership_ids(ObjectKind::Settings, &name.to_string()).is_empty()
 }
 
 pub(super) fn describe(state: &View, key: &str) -> Option<Fields> {
@@ -49,6 +56,7 @@ pub(super) fn set(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
     };
     let stored = update.based_on.clone().unwrap_or_default();
     let (stated, current) = (without_secrets(&update.settings), update.based_on.as_ref().map(without_secrets));
+    let current = current.or_else(|| is_managed_general(&draft.state, &update.section).then(StoredSection::default));
     let result = draft.reconcile(&stated, current.as_ref(), |it| fields_of(&it.describe()))?;
     update.settings.values = result.settings.values;
     for (key, secret) in &object.secrets {
@@ -96,6 +104,12 @@ fn set_policies(draft: &mut Draft<'_>, fields: &Fields) -> Drafted {
 
 pub(super) fn remove(draft: &mut Draft<'_>) -> Drafted {
     match SectionName::parse(draft.key) {
+        Some(section @ SectionName::General(_)) => {
+            draft.decide(&RemoveSettings { section })?;
+            Change::disown(&draft.state, ObjectKind::Settings, draft.key)
+                .into_iter()
+                .try_for_each(|it| draft.write(it))
+        }
         Some(section) => draft.decide(&RemoveSettings { section }),
         None => set_policies(draft, &Fields::new()),
     }

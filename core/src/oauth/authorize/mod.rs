@@ -47,9 +47,6 @@ pub(super) use self::redirect::is_same;
 
 /// An authorization code is valid for this long.
 const CODE_TTL_MS: u64 = 50_000;
-/// How long an app with the scope `offline_access` can refresh its tokens. The last access token ends up to a day later, when cutoffs are still
-/// remembered.
-pub(super) const OFFLINE_TTL: Duration = Duration::from_secs(29 * 24 * 3600);
 /// The use of a pushed request is remembered for this long.
 const PUSHED_MEMORY_MS: u64 = 3600 * 1000;
 
@@ -317,7 +314,11 @@ impl AuthorizationRequest<'_> {
             nonce: params.nonce.map(str::to_owned),
             expires: Wall(on.now.wall.0.saturating_add(CODE_TTL_MS)),
             sign_in: SignIn {
-                ends: if params.stays_connected() { on.now.wall.after(OFFLINE_TTL) } else { session.expires },
+                ends: if params.stays_connected() {
+                    on.now.wall.after(on.state.offline_ttl())
+                } else {
+                    session.expires
+                },
                 told: params.told.clone(),
                 resources: params.resources.clone(),
                 details: params.details_as_text(),

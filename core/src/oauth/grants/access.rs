@@ -286,7 +286,7 @@ fn cutoffs(known: &KnownCutoffs) -> Option<String> {
 }
 
 pub(super) fn ttl_s(view: &View, client: &Client) -> u64 {
-    let ttl_s = client.access_token_ttl_s.map_or(view.config.tokens.access_ttl.as_secs(), u64::from);
+    let ttl_s = client.access_token_ttl_s.map_or(view.access_ttl().as_secs(), u64::from);
     ttl_s.clamp(1, u64::from(MAX_ACCESS_TTL_S))
 }
 

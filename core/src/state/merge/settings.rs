@@ -8,7 +8,7 @@ use super::Editable;
 use super::rules::{Merger, merge_fields};
 use crate::config::{Policies, TwoFactorScope};
 use crate::state::settings_merge::{TRUST_FLAGS, UNANIMOUS};
-use crate::state::{ClusterPolicies, SectionSettings, SettingValue, StoredSection};
+use crate::state::{ClusterPolicies, GeneralKey, SectionSettings, SettingValue, StoredSection};
 
 /// The keys that neither grant access nor depend on the server.
 const COSMETIC: [&str; 12] = [
@@ -46,10 +46,12 @@ fn merge_keys(
 }
 
 impl Editable for StoredSection {
-    /// The site settings have only cosmetic keys. The first values of other sections may be for different servers.
+    /// Cosmetic and general keys are independent. The first values of other sections may be for different servers.
     fn initial(&self) -> Option<StoredSection> {
-        let is_cosmetic = self.settings.values.keys().all(|key| COSMETIC.contains(&key.as_str()));
-        (is_cosmetic && self.settings.secrets.is_empty() && self.removals == 0).then(StoredSection::default)
+        let is_general = |key: &str| GeneralKey::ALL.iter().any(|general| general.name == key);
+        let is_independent =
+            self.settings.values.keys().all(|key| COSMETIC.contains(&key.as_str()) || is_general(key));
+        (is_independent && self.settings.secrets.is_empty() && self.removals == 0).then(StoredSection::default)
     }
 
     /// All keys without a rule of their own form one unit with the secrets, so that one server's address is never
@@ -59,6 +61,11 @@ impl Editable for StoredSection {
         let (mut sides, mut merged) = ([settings.clone(), theirs.settings.clone()], Values::new());
         for key in COSMETIC {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| merger.later(key, ours, theirs)));
+        }
+        for key in GeneralKey::ALL {
+            merged.extend(merge_keys(&mut sides, &[key.name], |ours, theirs| {
+                merger.ranked(key.name, ours, theirs, |side| key.rank(side));
+            }));
         }
         for key in SELECTORS {
             merged.extend(merge_keys(&mut sides, &[key], |ours, theirs| {

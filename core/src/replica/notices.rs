@@ -1,0 +1,15 @@
+//! Reports the security notifications that a request causes.
+
+use super::parts::Held;
+use super::{Fact, Replica};
+use crate::login::CredentialNotice;
+
+impl Replica {
+    /// Reports notices once their changes are durable. They are not part of the response, so a caller cannot suppress
+    /// them by disconnecting.
+    pub(super) fn notify(&mut self, notices: Vec<CredentialNotice>) {
+        for notice in notices {
+            self.journal.hold(Held::Note(Fact::CredentialsChanged { notice }));
+        }
+    }
+}

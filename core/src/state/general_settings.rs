@@ -1,0 +1,296 @@
+//! The sections of the settings that consist of independent flags and numbers, and that no configuration file sets.
+//! One table gives each key its range, its default and its merge rule.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::{Capability, MAX_ACCESS_TTL_S, SectionName, SectionSettings, SettingValue, View};
+use crate::config::MAX_STAY_TTL;
+use crate::mutants::{self, Mutant};
+use crate::time::Wall;
+
+const MINUTE_S: u64 = 60;
+const HOUR_S: u64 = 3600;
+const DAY_S: u64 = 24 * HOUR_S;
+/// Cutoffs, sign-outs and keys are kept for fixed times that cover this lifetime. They must never depend on the current
+/// setting, because a former or concurrent one may be longer.
+const MAX_LIFETIME_S: u64 = MAX_STAY_TTL.as_secs();
+
+/// A section whose keys are in [`GeneralKey::ALL`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GeneralSection {
+    /// `accounts`: what users may change, and whether they are notified.
+    Accounts,
+    /// `lifetimes`: the lifetimes of sessions and tokens.
+    Lifetimes,
+    /// `backups`: the backup schedule.
+    Backups,
+    /// `audit`: the retention of the audit log.
+    Audit,
+}
+
+/// One key of a [`GeneralSection`].
+#[derive(Debug)]
+pub struct GeneralKey {
+    /// The section.
+    pub section: GeneralSection,
+    /// The name, which no other section uses.
+    pub name: &'static str,
+    /// The unit and the range of a number; `None` for a flag.
+    pub number: Option<(&'static str, RangeInclusive<u64>)>,
+    /// The built-in default, as it is written on a command line.
+    pub default: &'static str,
+    /// Whether each node's own option applies while the key is unset. Setting it to the default is then a change.
+    pub replaces_option: bool,
+    /// A description for administrators.
+    pub about: &'static str,
+    stricter: Stricter,
+}
+
+/// Which of two concurrent values wins. A flag counts as 0 or 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stricter {
+    /// The key limits users or credentials, so every member must enforce it.
+    Less,
+    Greater,
+    /// The shorter interval, where 0 means never.
+    MoreFrequent,
+}
+
+const NAME_CHANGE: GeneralKey = GeneralKey {
+    section: GeneralSection::Accounts,
+    name: "allow_name_change",
+    number: None,
+    default: "true",
+    replaces_option: false,
+    about: "Whether users can change their own display name.",
+    stricter: Stricter::Less,
+};
+const EMAIL_CHANGE: GeneralKey = GeneralKey {
+    name: "allow_email_change",
+    about: "Whether users can change their own email address.",
+    ..NAME_CHANGE
+};
+const NOTIFICATIONS: GeneralKey = GeneralKey {
+    name: "notify_credential_changes",
+    default: "false",
+    about: "Whether users receive an email when their password or second factors change.",
+    stricter: Stricter::Greater,
+    ..NAME_CHANGE
+};
+const SESSION: GeneralKey = GeneralKey {
+    section: GeneralSection::Lifetimes,
+    name: "session_minutes",
+    number: Some(("minutes", 5..=MAX_LIFETIME_S / MINUTE_S)),
+    default: "480",
+    replaces_option: true,
+    about: "Lifetime of new sessions. Replaces each node's `tokens.session_ttl_s`.",
+    stricter: Stricter::Less,
+};
+const STAY_SIGNED_IN: GeneralKey = GeneralKey {
+    name: "stay_signed_in_days",
+    number: Some(("days", 0..=MAX_LIFETIME_S / DAY_S)),
+    default: "29",
+    about: "Lifetime of sessions with \"Stay signed in\", or 0 to hide that option. Replaces `tokens.stay_ttl_s`.",
+    ..SESSION
+};
+const ACCESS_TOKEN: GeneralKey = GeneralKey {
+    name: "access_token_minutes",
+    number: Some(("minutes", 1..=MAX_ACCESS_TTL_S as u64 / MINUTE_S)),
+    default: "10",
+    about: "Lifetime of access tokens, unless the app sets its own. Replaces each node's `tokens.access_ttl_s`.",
+    ..SESSION
+};
+const OFFLINE_ACCESS: GeneralKey = GeneralKey {
+    name: "offline_access_days",
+    number: Some(("days", 1..=MAX_LIFETIME_S / DAY_S)),
+    default: "29",
+    replaces_option: false,
+    about: "How long an app with the scope `offline_access` can refresh its tokens.",
+    ..SESSION
+};
+const BACKUP_INTERVAL: GeneralKey = GeneralKey {
+    section: GeneralSection::Backups,
+    name: "interval_hours",
+    number: Some(("hours", 0..=720)),
+    default: "0",
+    replaces_option: false,
+    about: "Time between two scheduled backups of each node, or 0 for none.",
+    stricter: Stricter::MoreFrequent,
+};
+const BACKUPS_KEPT: GeneralKey = GeneralKey {
+    name: "keep",
+    number: Some(("backups", 1..=365)),
+    default: "7",
+    about: "Number of scheduled backups that each node keeps.",
+    stricter: Stricter::Greater,
+    ..BACKUP_INTERVAL
+};
+pub(super) const AUDIT_RETENTION: GeneralKey = GeneralKey {
+    section: GeneralSection::Audit,
+    name: "retention_days",
+    number: Some(("days", 30..=3650)),
+    default: "365",
+    replaces_option: false,
+    about: "How long administrative and credential changes stay in the audit log.",
+    stricter: Stricter::Greater,
+};
+
+/// When each node backs itself up.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BackupSchedule {
+    /// The time between two backups.
+    pub interval: Duration,
+    /// How many backups are kept; at least 1.
+    pub keep: usize,
+}
+
+impl GeneralSection {
+    /// All of these sections.
+    pub const ALL: [GeneralSection; 4] = [Self::Accounts, Self::Lifetimes, Self::Backups, Self::Audit];
+
+    /// The section's name in the admin API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Accounts => "accounts",
+            Self::Lifetimes => "lifetimes",
+            Self::Backups => "backups",
+            Self::Audit => "audit",
+        }
+    }
+
+    /// The section's keys.
+    pub fn keys(self) -> impl Iterator<Item = &'static GeneralKey> {
+        GeneralKey::ALL.iter().filter(move |key| key.section == self)
+    }
+}
+
+impl GeneralKey {
+    /// The keys of all general sections.
+    pub const ALL: &[GeneralKey] = &[
+        NAME_CHANGE,
+        EMAIL_CHANGE,
+        NOTIFICATIONS,
+        SESSION,
+        STAY_SIGNED_IN,
+        ACCESS_TOKEN,
+        OFFLINE_ACCESS,
+        BACKUP_INTERVAL,
+        BACKUPS_KEPT,
+        AUDIT_RETENTION,
+    ];
+
+    /// The stored value. A newer release may allow a wider range than this build can enforce.
+    fn stored(&self, settings: &SectionSettings) -> Option<u64> {
+        match (settings.values.get(self.name)?, &self.number) {
+            (SettingValue::Flag(flag), None) => Some((*flag).into()),
+            (SettingValue::Number(number), Some((_, range))) => Some((*number).clamp(*range.start(), *range.end())),
+            _ => None,
+        }
+    }
+
+    /// The stored value, or else the built-in default.
+    pub(super) fn value(&self, settings: Option<&SectionSettings>) -> u64 {
+        let default = || self.default.parse().unwrap_or(u64::from(self.default == "true"));
+        settings.and_then(|settings| self.stored(settings)).unwrap_or_else(default)
+    }
+
+    /// Orders the values of this key; the greatest is the strictest.
+    pub(super) fn rank(&self, settings: &SectionSettings) -> (u64, bool) {
+        let rank = match (self.stricter, self.value(Some(settings))) {
+            (Stricter::MoreFrequent, 0) => 0,
+            (Stricter::Less | Stricter::MoreFrequent, value) => u64::MAX - value,
+            (Stricter::Greater, value) => value,
+        };
+        (rank, self.stored(settings).is_some())
+    }
+
+    /// The stored value, if a member that ignored it would be unsafe.
+    pub(crate) fn restriction(&self, settings: Option<&SectionSettings>) -> Option<u64> {
+        self.stored(settings?).filter(|_| self.stricter == Stricter::Less)
+    }
+}
+
+impl BackupSchedule {
+    /// Whether a backup is due, given the times of the existing ones. Those from a fast clock do not postpone it.
+    pub fn is_due(self, existing: &[Wall], now: Wall) -> bool {
+        !existing.iter().any(|made| *made <= now && now < made.after(self.interval))
+    }
+
+    /// The backups to delete after one was made at `latest`. Those with later times are neither counted nor deleted,
+    /// because either clock may have been wrong.
+    pub fn expired(self, existing: &[Wall], latest: Wall) -> Vec<Wall> {
+        let mut past = Vec::from_iter(existing.iter().copied().filter(|made| *made <= latest));
+        past.sort();
+        past.truncate(past.len().saturating_sub(self.keep));
+        past
+    }
+}
+
+impl View {
+    fn general_settings(&self, key: &GeneralKey) -> Option<&SectionSettings> {
+        let section = self.section(&SectionName::General(key.section))?;
+        self.supports(Capability::GENERAL_SETTINGS).then_some(&section.settings)
+    }
+
+    pub(super) fn setting(&self, key: &GeneralKey) -> u64 {
+        key.value(self.general_settings(key))
+    }
+
+    fn lifetime(&self, key: &GeneralKey, unit_s: u64, own: Duration) -> Duration {
+        let settings = self.general_settings(key).filter(|_| !mutants::on(Mutant::ClusterLifetimeIgnored));
+        settings.and_then(|settings| key.stored(settings)).map_or(own, |count| Duration::from_secs(count * unit_s))
+    }
+
+    /// Whether a key is set that every member must enforce.
+    pub(super) fn has_general_restrictions(&self) -> bool {
+        GeneralKey::ALL.iter().any(|key| key.restriction(self.general_settings(key)).is_some())
+    }
+
+    /// Whether users may change their own display name.
+    pub fn allows_name_change(&self) -> bool {
+        self.setting(&NAME_CHANGE) != 0
+    }
+
+    /// Whether users may replace their own email address.
+    pub fn allows_email_change(&self) -> bool {
+        self.setting(&EMAIL_CHANGE) != 0
+    }
+
+    /// Whether users are notified when their password or factors change.
+    pub(crate) fn notifies_credential_changes(&self) -> bool {
+        self.setting(&NOTIFICATIONS) != 0
+    }
+
+    /// The lifetime of a new session.
+    pub fn session_ttl(&self) -> Duration {
+        self.lifetime(&SESSION, MINUTE_S, self.config.tokens.session_ttl)
+    }
+
+    /// The lifetime of a new session whose user asked to stay signed in.
+    pub fn stay_ttl(&self) -> Duration {
+        self.lifetime(&STAY_SIGNED_IN, DAY_S, self.config.tokens.stay_ttl)
+    }
+
+    /// The lifetime of a new access token, unless its app sets one.
+    pub fn access_ttl(&self) -> Duration {
+        self.lifetime(&ACCESS_TOKEN, MINUTE_S, self.config.tokens.access_ttl)
+    }
+
+    /// The lifetime of a new grant with the scope `offline_access`. Its last access token expires up to a day later.
+    pub fn offline_ttl(&self) -> Duration {
+        Duration::from_secs(self.setting(&OFFLINE_ACCESS) * DAY_S)
+    }
+
+    /// The backup schedule; `None` if it is off.
+    pub fn backup_schedule(&self) -> Option<BackupSchedule> {
+        let interval = Duration::from_secs(self.setting(&BACKUP_INTERVAL) * HOUR_S);
+        let keep = usize::try_from(self.setting(&BACKUPS_KEPT)).unwrap_or(usize::MAX);
+        (!interval.is_zero()).then_some(BackupSchedule { interval, keep })
+    }
+
+    /// How long replicated audit entries are kept.
+    pub fn audit_retention(&self) -> Duration {
+        Duration::from_secs(self.setting(&AUDIT_RETENTION) * DAY_S)
+    }
+}

@@ -1,0 +1,183 @@
+//! The sections `accounts`, `lifetimes`, `backups` and `audit`: their effects, their merges and who may change them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Actor, Refusal};
+use symbolon_core::config::{Config, Without};
+use symbolon_core::login::*;
+use symbolon_core::replica::Fact;
+use symbolon_core::state::{
+    BackupSchedule, Capability, EntryId, SectionName, SettingValue, TokenDenial, TokenGrant, TokenRole,
+};
+use symbolon_core::testkit::USER;
+use symbolon_core::time::Wall;
+
+use crate::common::cluster::Cluster;
+
+const DAY: Duration = Duration::from_secs(86_400);
+const PASSWORD: &str = "a long enough password";
+
+fn patch(cluster: &Cluster, place: usize, name: &str, values: Value) -> SaveSettings {
+    let section = SectionName::parse(name).expect("a section");
+    let based_on = cluster.nodes[place].view.section(&section).map(|it| it.settings.clone());
+    let mut settings = based_on.clone().unwrap_or_default();
+    for (key, value) in values.as_object().expect("an object") {
+        settings
+            .values
+            .insert(key.clone(), value.as_u64().map_or(SettingValue::Flag(*value == true), SettingValue::Number));
+    }
+    SaveSettings { updates: vec![SectionUpdate { section, settings, logo: None, based_on }], same_users: false }
+}
+
+fn set(cluster: &mut Cluster, place: usize, name: &str, values: Value) {
+    cluster.ask(place, patch(cluster, place, name, values)).expect("valid settings");
+    cluster.run_ms(1_000);
+}
+
+fn removal(name: &str) -> RemoveSettings {
+    RemoveSettings { section: SectionName::parse(name).expect("a section") }
+}
+
+/// Two nodes with the user eva.
+fn start() -> Cluster {
+    let mut cluster = Cluster::of(2);
+    let (profile, password) =
+        (json!({ "email": "eva@example.org" }), Some(Password::Plain(PASSWORD.to_owned().into())));
+    cluster
+        .ask(0, AddUser { name: "eva".into(), profile, groups: Default::default(), password })
+        .expect("a new user");
+    cluster.run_ms(5_000);
+    cluster
+}
+
+fn sign_in(cluster: &mut Cluster, place: usize) -> Session {
+    let passed = cluster.ask(place, LogIn { username: "eva".into(), password: PASSWORD.to_owned().into() });
+    passed.expect("her password").signed_in().expect("one factor").session
+}
+
+fn restart_without(cluster: &mut Cluster, capabilities: &[Capability]) {
+    cluster.kill(1);
+    let without = Without { capabilities: capabilities.iter().map(|it| it.0).collect(), ..Without::default() };
+    cluster.nodes[1].config = Arc::new(Config { without, ..Config::clone(&cluster.nodes[1].config) });
+    cluster.boot(1).expect("the disk is intact");
+    cluster.run_ms(120_000);
+}
+
+#[test]
+fn stricter_values_win_over_later_edits_and_removals_with_and_without_histories() {
+    for missing in [&[][..], &[Capability::FIELD_MERGE]] {
+        let cluster = &mut start();
+        restart_without(cluster, missing);
+        set(cluster, 0, "audit", json!({ "retention_days": 400 }));
+        cluster.split(0, 1, true);
+        set(cluster, 0, "audit", json!({ "retention_days": 730 }));
+        set(cluster, 0, "lifetimes", json!({ "access_token_minutes": 2 }));
+        set(cluster, 0, "backups", json!({ "interval_hours": 24, "keep": 10 }));
+        set(cluster, 0, "accounts", json!({ "allow_name_change": false }));
+        cluster.ask(1, removal("audit")).unwrap();
+        set(cluster, 1, "lifetimes", json!({ "access_token_minutes": 60, "offline_access_days": 1 }));
+        set(cluster, 1, "backups", json!({ "interval_hours": 48, "keep": 30 }));
+        set(cluster, 1, "accounts", json!({ "allow_email_change": false }));
+        cluster.split(0, 1, false);
+        cluster.run_ms(60_000);
+        for view in cluster.nodes.iter().map(|node| &node.view) {
+            assert_eq!(
+                (view.audit_retention(), view.access_ttl().as_secs(), view.offline_ttl()),
+                (DAY * 730, 120, DAY)
+            );
+            assert_eq!(view.backup_schedule(), Some(BackupSchedule { interval: DAY, keep: 30 }));
+            assert!(!view.allows_name_change() && !view.allows_email_change());
+        }
+    }
+}
+
+#[test]
+fn sign_out_outlasts_a_session_from_a_longer_lifetime() {
+    let cluster = &mut start();
+    set(cluster, 0, "lifetimes", json!({ "session_minutes": u64::MAX }));
+    let long = sign_in(cluster, 1);
+    set(cluster, 0, "lifetimes", json!({ "session_minutes": 5, "stay_signed_in_days": 0 }));
+    let short = sign_in(cluster, 1);
+    assert_eq!([&long, &short].map(|it| it.expires.distance(it.began)), [DAY * 29, Duration::from_secs(300)]);
+    assert!(!cluster.nodes[1].view.lets_people_stay());
+    cluster.ask(0, EndSession { sid: long.sid, expires: None }).unwrap();
+    assert!(cluster.nodes[0].view.entries.expiry(&EntryId::session(long.sid)) > Some(long.expires));
+}
+
+#[test]
+fn restricted_user_can_only_verify_the_current_address() {
+    let cluster = &mut start();
+    let session = sign_in(cluster, 0);
+    let request = |address: &str| RequestEmailChange { session: session.clone(), address: address.into() };
+    let confirm = |sent: EmailConfirmation| ConfirmEmailChange {
+        link: sent.link.address.rsplit('/').next().unwrap().to_owned().into(),
+        user: "eva".into(),
+    };
+    let pending = cluster.ask(0, request("private@example.net")).unwrap();
+    set(cluster, 1, "accounts", json!({ "allow_name_change": false, "allow_email_change": false }));
+    assert_eq!(cluster.ask(0, confirm(pending)).err(), Some(EmailLinkFault::Invalid));
+    assert!(cluster.ask(0, request("private@example.net")).is_err());
+    assert!(cluster.ask(0, SetDisplayName { session: session.clone(), name: "Boss".into() }).is_err());
+    let own = cluster.ask(0, request("eva@example.org")).unwrap();
+    cluster.ask(0, confirm(own)).unwrap();
+}
+
+#[test]
+fn only_restrictions_are_refused_with_an_older_member_and_exclude_it() {
+    let (cluster, older) = (&mut start(), [Capability::GENERAL_SETTINGS]);
+    restart_without(cluster, &older);
+    assert!(cluster.ask(0, patch(cluster, 0, "lifetimes", json!({ "session_minutes": 60 }))).is_err());
+    set(cluster, 0, "backups", json!({ "interval_hours": 24 }));
+    set(cluster, 0, "audit", json!({ "retention_days": 730 }));
+    restart_without(cluster, &[]);
+    set(cluster, 0, "accounts", json!({ "allow_name_change": false }));
+    restart_without(cluster, &older);
+    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 1);
+    cluster.ask(0, removal("accounts")).unwrap();
+    assert_eq!(cluster.nodes[0].view.outdated_peers().count(), 0);
+}
+
+#[test]
+fn settings_grant_lengthens_the_retention_but_does_not_shorten_it() {
+    let cluster = &mut start();
+    let (name, grants, owner) = ("script".into(), [TokenGrant::Settings].into(), Some(USER.into()));
+    let token =
+        CreateApiToken { name, role: TokenRole::Admin, grants, lifetime: DAY, owner, creator: Actor::Operator };
+    let id = cluster.ask(0, token).unwrap().id;
+    let actor = Actor::ApiToken(cluster.nodes[0].view.token_access(&id).unwrap().into());
+    let refused = Err(Refusal::Forbidden(TokenDenial::Grant(TokenGrant::Administrators)));
+    for (days, expected) in [(364, refused.clone()), (730, Ok(())), (729, refused.clone())] {
+        let request = patch(cluster, 0, "audit", json!({ "retention_days": days }));
+        assert_eq!(cluster.ask(0, OnBehalfOf(actor.clone(), request)), expected, "{days}");
+    }
+    assert_eq!(cluster.ask(0, OnBehalfOf(actor, removal("audit"))), refused);
+}
+
+#[test]
+fn effective_credential_changes_notify_the_former_address_once() {
+    let cluster = &mut start();
+    let edit =
+        |profile, hash: &str| EditUser { name: "eva".into(), profile, password: Some(Password::Hash(hash.into())) };
+    cluster.ask(0, edit(json!({}), "while notifications are off")).unwrap();
+    set(cluster, 0, "accounts", json!({ "notify_credential_changes": true }));
+    cluster.ask(0, ResetFactors { name: "eva".into() }).unwrap();
+    cluster.ask(0, edit(json!({ "email": "other@example.org", "email_verified": true }), "second")).unwrap();
+    cluster.ask(0, DeleteUser { name: "eva".into() }).unwrap();
+    cluster.run_ms(5_000);
+    let facts = cluster.nodes.iter().flat_map(|node| &node.facts);
+    let events = [CredentialEvent::PasswordSet].into();
+    let notice = CredentialNotice { user: "eva".into(), address: "eva@example.org".into(), events };
+    let sent = Vec::from_iter(facts.filter(|fact| matches!(fact, Fact::CredentialsChanged { .. })));
+    assert_eq!(sent, [&Fact::CredentialsChanged { notice }]);
+}
+
+#[test]
+fn backups_from_a_fast_clock_neither_postpone_nor_displace_others() {
+    let (schedule, day) = (BackupSchedule { interval: DAY * 2, keep: 2 }, |count: u32| Wall(0).after(DAY * count));
+    let existing = [5, 900, 1, 901, 3].map(day);
+    assert!(!schedule.is_due(&existing, day(6)) && schedule.is_due(&existing, day(7)));
+    assert_eq!(schedule.expired(&existing, day(5)), [day(1)]);
+}
