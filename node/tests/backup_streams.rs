@@ -82,7 +82,7 @@ fn a_node_is_backed_up_verified_and_restored_through_pipes() {
     let written = home.succeeds(&["--config", CONFIG, "--json", "backup", "-", "--key-file", "-"], PASSPHRASE);
     assert_eq!(json(&written.stderr)["bytes"], written.stdout.len(), "standard output has only the archive");
     assert_eq!(home.names("."), ["n1"]);
-    assert_eq!(home.names("n1/data"), ["symbolon.db", "symbolon.lock"]);
+    assert_eq!(home.names("n1/data"), ["last-backup", "symbolon.db", "symbolon.lock"]);
 
     let stream = [PASSPHRASE, &written.stdout].concat();
     let verified = home.succeeds(&["--json", "backup", "--verify", "-", "--key-file", "-"], &stream);

@@ -111,6 +111,7 @@ mod service;
 mod sessions;
 mod settings_api;
 mod settings_cli;
+mod settings_general;
 mod shared_browser;
 mod sign_in;
 mod sign_in_audit;

@@ -38,6 +38,8 @@ const PARTLY_SHOWN: &[&str] = &[
     "node/server/src/pki/pem.rs",
     "node/server/src/recipes/protocols/",
     "node/server/src/settings/",
+    "node/server/src/runtime/node/backups.rs",
+    "node/server/src/storage/backup/destination.rs",
 ];
 /// The source paths whose messages only programs read.
 const FOR_PROGRAMS: &[&str] = &[

@@ -1,7 +1,7 @@
 //! Cluster-wide settings, `/api/admin/settings`.
 //!
-//! A section is `mail`, `directory`, `pages`, `policies`, `keycloak` or `upstream.NAME`. Its keys are those of the
-//! configuration file, except that a key contains a file's content and never its path.
+//! A section is `mail`, `directory`, `pages`, `policies`, `accounts`, `lifetimes`, `backups`, `audit`, `keycloak` or
+//! `upstream.NAME`. Unlike in the configuration file, a key contains a file's content and never its path.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,8 @@ use serde_json::Value;
 /// All sections.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct SettingsList {
-    /// `mail`, `directory`, `pages`, `policies`, `keycloak` if it is set, and one section for each upstream provider.
+    /// `mail`, `directory`, `pages`, `policies`, `keycloak` if it is set, one section for each upstream provider,
+    /// `accounts`, `lifetimes`, `backups` and `audit`.
     pub sections: Vec<SettingsSection>,
     /// The names of the secrets that every member stores, such as `mail.password`, including those of sections that
     /// the responding node overrides.

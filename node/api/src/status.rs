@@ -15,11 +15,14 @@ pub struct ClusterStatus {
     /// The issuer URL.
     #[schemars(with = "String")]
     pub issuer: Option<String>,
+    /// When the responding node was last backed up, in Unix seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_backup: Option<u64>,
     /// The nodes.
     pub nodes: Vec<NodeStatus>,
-    /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict`, `settings_unsupported` or
-    /// `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`, and groups whose
-    /// names differ only in case as `similar_groups`.
+    /// Problems with the cluster-wide settings: `settings_differ`, `settings_conflict`, `settings_unsupported`,
+    /// `mail_missing` or `policy_recommended`. Up to 20 objects with conflicting edits are listed as `edit_conflict`,
+    /// and groups whose names differ only in case as `similar_groups`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Condition>,
     /// The first 100 names that were given to two users or two groups concurrently.

@@ -26,7 +26,7 @@ impl Solo {
     }
 
     /// Starts a node after editing its configuration. `edit` also receives the node's address.
-    fn start_with(edit: impl FnOnce(&str, &str) -> String) -> Solo {
+    pub fn start_with(edit: impl FnOnce(&str, &str) -> String) -> Solo {
         let dir = directory();
         let (home, listen, like) = (at(dir.path(), "solo"), free_address().to_string(), at(dir.path(), "node"));
         let made = symbolon(&["init", &home, "--listen", &listen, "--like", &like]);

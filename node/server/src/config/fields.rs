@@ -2,7 +2,7 @@
 //! which nodes may join, come only from a node's own configuration.
 
 use serde_json::{Value, json};
-use symbolon_core::state::{SectionName, SettingValue};
+use symbolon_core::state::{GeneralKey, SectionName, SettingValue};
 
 use super::options::{self, Given, OptionKind};
 use super::sections::table_of;
@@ -94,6 +94,14 @@ pub fn fields(section: &SectionName) -> Vec<Field> {
             .filter_map(|(key, kind, about)| Field::of(table, key, kind, None, about))
             .collect();
     }
+    if let SectionName::General(section) = section {
+        let field = |key: &GeneralKey| {
+            let number = key.number.as_ref().map(|(unit, range)| options::number(unit, *range.start(), *range.end()));
+            let default = (!key.replaces_option).then_some(key.default);
+            Field::of(table, key.name, number.unwrap_or(OptionKind::Flag), default, key.about)
+        };
+        return section.keys().filter_map(field).collect();
+    }
     let of_option = |option: &'static options::Opt| {
         let key = option.key.strip_prefix(table)?.strip_prefix('.')?;
         let is_local = key == "texts" || key.starts_with("nodes");
@@ -126,13 +134,13 @@ impl Field {
         (field.kind != OptionKind::Path).then_some(field)
     }
 
-    /// The default, as the admin API would represent it.
+    /// The default, as the admin API would represent it; null for a number without one.
     pub fn default_value(&self) -> Value {
-        to_json(&self.default_given().into())
+        self.default_given().map_or(Value::Null, |given| to_json(&given.into()))
     }
 
-    pub(super) fn default_given(&self) -> Given {
-        self.kind.parse(self.default).expect("the default of an option is valid")
+    pub(super) fn default_given(&self) -> Option<Given> {
+        self.kind.parse(self.default).ok()
     }
 
     /// Reads a value of the admin API; `None` for one that restores the default.

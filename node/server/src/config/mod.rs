@@ -63,6 +63,10 @@ pub struct Settings {
     pub data_dir: PathBuf,
     pub identity_file: PathBuf,
     pub identity_key_file: Option<PathBuf>,
+    /// The directory for scheduled backups, unless it is the default.
+    pub backup_dir: Option<PathBuf>,
+    /// The file with the passphrase of scheduled backups.
+    pub backup_key_file: Option<PathBuf>,
     pub listen: SocketAddr,
     pub address: String,
     pub plain: bool,
@@ -191,6 +195,8 @@ impl Settings {
             data_dir: PathBuf::new(),
             identity_file: PathBuf::new(),
             identity_key_file: None,
+            backup_dir: None,
+            backup_key_file: None,
             listen: SocketAddr::from(([127, 0, 0, 1], 8080)),
             address: String::new(),
             plain: false,
@@ -297,6 +303,8 @@ impl Settings {
         let plain = [&mut self.data_dir, &mut self.identity_file, &mut self.tls_cert, &mut self.tls_key];
         let maybe = [
             &mut self.identity_key_file,
+            &mut self.backup_dir,
+            &mut self.backup_key_file,
             &mut self.gossip_ca,
             &mut self.mtls_ca,
             &mut self.mtls_revoked,

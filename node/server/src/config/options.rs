@@ -250,6 +250,28 @@ const OPTIONS: &[Opt] = &[
         },
     },
     Opt {
+        key: "node.backup_dir",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "Directory for this node's scheduled backups, preferably on a different disk. Defaults to \
+                  `backups` in the data directory.",
+        set: |s, v| {
+            s.backup_dir = v.maybe_path();
+            Ok(())
+        },
+    },
+    Opt {
+        key: "node.backup_key_file",
+        kind: OptionKind::Path,
+        default: Some(""),
+        meaning: "File containing the passphrase that encrypts scheduled backups. If empty, they are not encrypted, \
+                  and omit the private keys.",
+        set: |s, v| {
+            s.backup_key_file = v.maybe_path();
+            Ok(())
+        },
+    },
+    Opt {
         key: "http.listen",
         kind: OptionKind::Text,
         default: Some("127.0.0.1:8080"),

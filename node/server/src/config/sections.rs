@@ -71,7 +71,7 @@ pub(crate) fn normalize(section: &SectionName, settings: &mut SectionSettings) -
                 base.truncate(base.trim_end_matches('/').len().max(1));
             }
         }
-        SectionName::Mail | SectionName::Pages => {}
+        SectionName::Mail | SectionName::Pages | SectionName::General(_) => {}
     }
     remove_defaults(section, settings);
     Ok(())
@@ -95,8 +95,9 @@ fn remove_defaults(section: &SectionName, settings: &mut SectionSettings) {
     let is_open_github = settings.text("type") == "github" && settings.list("allowed_groups").is_empty();
     for field in fields(section).into_iter().filter(|field| !(is_open_github && field.key == "new_users")) {
         let is_github_url = field.key == "base_url" && matches!(section, SectionName::Upstream(_));
-        let default = if is_github_url { Given::Text(GITHUB.to_owned()) } else { field.default_given() };
-        let is_default = |value: &SettingValue| [default, field.default_given()].contains(&value.clone().into());
+        let default = is_github_url.then(|| Given::Text(GITHUB.to_owned()));
+        let is_default =
+            |value: &SettingValue| [default, field.default_given()].contains(&Some(value.clone().into()));
         if settings.values.get(field.key).is_some_and(is_default) {
             settings.values.remove(field.key);
         }
@@ -134,6 +135,7 @@ pub(super) fn table_of(section: &SectionName) -> &'static str {
         SectionName::Directory => "directory",
         SectionName::Pages => "pages",
         SectionName::Keycloak => "keycloak",
+        SectionName::General(section) => section.name(),
         SectionName::Upstream(_) => upstreams::SECTION,
     }
 }
@@ -149,6 +151,9 @@ pub(crate) fn parse(section: &SectionName, settings: &SectionSettings) -> Result
     }
     if *section == SectionName::Keycloak {
         return settings.check_keycloak().map(|()| parsed);
+    }
+    if let SectionName::General(_) = section {
+        return Ok(parsed);
     }
     let prefix = format!("{}.", table_of(section));
     for option in options::all() {

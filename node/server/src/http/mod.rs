@@ -93,6 +93,8 @@ struct App {
     mailed_links: limit::Limiter<String>,
     /// Limits the confirmation links that one user requests for new email addresses.
     email_confirmations: limit::Limiter<String>,
+    /// Limits the security notifications to one user.
+    notifications: limit::Limiter<String>,
     name_alarms: ops::names::NameAlarms,
     handover: tokio::sync::Mutex<peer::audit_repair::Handover>,
     callers: Arc<Callers>,
@@ -185,6 +187,7 @@ impl Responder {
             invitation_attempts: login::invitation::InvitationAttempts::new(key),
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
+            notifications: limit::Limiter::new(account::notifications::BURST, key),
             name_alarms: Default::default(),
             handover: Default::default(),
             meters,

@@ -190,8 +190,14 @@ texts! {
         title, sign_in_first(link), actions, remove(name), too_late, refused(reason), console,
         removal_ends_sessions, sessions_ended
     }
+    security_mail: SecurityMail {
+        subject(place), lead(user, place, date), password_set, password_removed, authenticator_added,
+        authenticator_removed, passkey_added, passkey_removed, recovery_codes_created, two_factor_removed,
+        unexpected
+    }
     own_profile: OwnProfile {
         title, in_directory, at_provider(provider), verified(address), unverified(address), no_address, no_mail,
+        name_managed, email_managed, verify_only,
         pending(address, date), cancel, cancelled, change_name, name, name_help, save_name, name_saved, add_email,
         change_email, verify_email, email_help, send, sent, wrong_address, too_many, not_sent
     }
@@ -356,6 +362,7 @@ texts! {
         pulse_cut_off(count), pulse_behind(count), seen(node, time), clock(time), look_again, pause, go_on, lost,
         links(node, count, total), trace, node, minute_ago, now, behind_by, clock_offset, round_trip, heard,
         this_one, silent_since(time), never_heard, answers, lines, just_now, seconds_ago(count), minutes_ago(count),
+        days_ago(count),
         hours_ago(count), split, split_lead(nodes), split_help, split_help_alone(node), several(names, last), flaws, latest, all_changes, no_changes, time, change, by,
         held_by, who_where(who, node), coming, when, what, to_do, by_itself, certificate_ends(node), renew_certificate,
         key_ends(node), next_steps, connect, connect_lead, connected(count), connect_do, invite, invite_lead,
@@ -380,7 +387,8 @@ texts! {
         withdraw_key(node), withdraw_lead(node), withdraw_why, withdraw_it, cancel, key_replaced, key_withdrawn
     }
     settings_tabs: SettingsTabs {
-        title, site, mail, providers, directory, policies, keycloak, tokens
+        title, site, mail, providers, directory, policies,
+        accounts, lifetimes, backups, audit, keycloak, tokens
     }
     settings: SettingsTexts {
         test, advanced, remove, remove_final, not_saved, sign_in_again(link), test_passed, test_failed, results,
@@ -419,6 +427,16 @@ texts! {
         require_nonce_help, pkce, pkce_help, authorization_endpoint, authorization_endpoint_help, token_endpoint,
         token_endpoint_help, userinfo_endpoint, userinfo_endpoint_help, base_url, base_url_help, remove(name),
         remove_effect
+    }
+    settings_general: SettingsGeneral {
+        accounts_lead, lifetimes_lead, backups_lead, audit_lead, allow_name_change, allow_name_change_help,
+        allow_email_change, allow_email_change_help, notify_credential_changes, notify_credential_changes_help,
+        session_minutes, session_minutes_help, stay_signed_in_days, stay_signed_in_days_help, access_token_minutes,
+        access_token_minutes_help, offline_access_days, offline_access_days_help, interval_hours,
+        interval_hours_help, keep, keep_help, retention_days, retention_days_help
+    }
+    backup_status: BackupStatus {
+        last(age, node), none, advice, schedule, edit
     }
     settings_policies: SettingsPolicies {
         lead, two_factor, two_factor_help, off, administrators, everyone, two_factor_groups, two_factor_groups_help,

@@ -275,6 +275,7 @@ impl Driver {
         self.shared.facts.note(fact);
         self.ports.observer.noted(fact);
         match fact {
+            Fact::CredentialsChanged { notice } => self.shared.queue_notice(notice),
             Fact::Unsound => self.end = Some(End::Unsound),
             Fact::Superseded { stops: true, .. } => self.end = Some(End::Superseded),
             _ => {}

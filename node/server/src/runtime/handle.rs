@@ -10,6 +10,7 @@ use symbolon_core::ask::{self, Actor, AnyAnswer, AnyQuestion, Question, Receipt,
 use symbolon_core::config::Config;
 use symbolon_core::fault::Reject;
 use symbolon_core::gossip::Stats;
+use symbolon_core::login::CredentialNotice;
 use symbolon_core::mutants::{self, Mutant};
 use symbolon_core::replica::{Row, Table};
 use symbolon_core::state::View;
@@ -21,6 +22,9 @@ use crate::telemetry::{Facts, Load};
 
 /// The capacity of the driver's queue of questions and frames. When it is full, callers get "busy" and peers get 429.
 pub const QUEUE: usize = 1024;
+
+/// The most security notifications that wait for the mail queue. Further ones are logged and dropped.
+const MAX_NOTICES: usize = 16_384;
 
 /// How long a reader of the audit trail waits for its latest lines.
 const MAX_NOTED: Duration = Duration::from_secs(1);
@@ -92,6 +96,7 @@ pub struct Shared {
     writes: AtomicU64,
     down: AtomicBool,
     leaving: AtomicBool,
+    notices: (mpsc::Sender<CredentialNotice>, tokio::sync::Mutex<mpsc::Receiver<CredentialNotice>>),
     /// Where facts go.
     pub facts: Facts,
 }
@@ -110,7 +115,9 @@ impl Shared {
         let (down, leaving) = (AtomicBool::new(false), AtomicBool::new(false));
         let config = ArcSwap::new(view.config.clone());
         let reconfiguring = tokio::sync::Mutex::default();
-        Shared { view: ArcSwap::new(view), config, reconfiguring, calls, writes, down, leaving, facts }
+        let (sender, receiver) = mpsc::channel(MAX_NOTICES);
+        let notices = (sender, receiver.into());
+        Shared { view: ArcSwap::new(view), config, reconfiguring, calls, writes, down, leaving, notices, facts }
     }
 
     /// The configuration for the next incarnation of the replica.
@@ -120,6 +127,12 @@ impl Shared {
 
     pub(crate) fn publish(&self, view: Arc<View>) {
         self.view.store(view);
+    }
+
+    pub(crate) fn queue_notice(&self, notice: &CredentialNotice) {
+        if self.notices.0.try_send(notice.clone()).is_err() {
+            tracing::warn!(user = notice.user, "security notification not sent: too many are waiting");
+        }
     }
 
     pub(crate) fn set_down(&self, down: bool) {
@@ -173,6 +186,11 @@ impl Handle {
             reasons.push(("stopping", "the node is shutting down and draining connections".into()));
         }
         reasons
+    }
+
+    /// Waits for the next security notification to send.
+    pub(crate) async fn next_notice(&self) -> Option<CredentialNotice> {
+        self.shared.notices.1.lock().await.recv().await
     }
 
     /// How busy the driver is.

@@ -29,6 +29,8 @@ pub struct LiveSettings {
     connector: Arc<dyn Connector>,
     /// The node's own configuration. A simulated node has none.
     node: ArcSwapOption<Settings>,
+    /// Why the latest scheduled backup failed.
+    pub(crate) backup_failure: ArcSwapOption<String>,
     own_directory: Option<Arc<dyn Directory>>,
     pub(super) own_branding: Arc<Branding>,
     relay: Derived<Client<dyn Relay>>,
@@ -65,6 +67,7 @@ impl LiveSettings {
             handle: handle.clone(),
             connector: ports.connector.clone(),
             node: ArcSwapOption::empty(),
+            backup_failure: ArcSwapOption::empty(),
             own_directory: ports.directory.clone(),
             own_branding: Arc::new(branding.clone()),
             relay: Derived::new(),

@@ -45,6 +45,11 @@ impl LiveSettings {
         for (key, image) in images.into_iter().filter(|_| *name == SectionName::Pages) {
             section.values.insert(key.to_owned(), Value::String(STANDARD.encode(image)));
         }
+        if let SectionName::General(_) = name {
+            for field in fields(name).into_iter().filter(|field| !field.default.is_empty()) {
+                section.values.entry(field.key.to_owned()).or_insert_with(|| field.default_value());
+            }
+        }
         let warnings = section_warnings(view, name).into_iter().map(|warning| warning.detail).collect();
         Some(SettingsSection { section: name.to_string(), source: source.to_owned(), warnings, ..section })
     }
@@ -137,7 +142,11 @@ fn section_warnings(view: &View, name: &SectionName) -> Vec<Condition> {
                       permissions: review and save it";
         warn("settings_conflict", detail.to_owned());
     }
-    let older = view.members_without(Capability::SETTINGS);
+    let has_mail = view.section(&SectionName::Mail).is_some() || view.is_overridden(&SectionName::Mail);
+    if stored.settings.flag("notify_credential_changes") == Some(true) && !has_mail {
+        warn("mail_missing", "no notifications are sent until you configure a mail server".to_owned());
+    }
+    let older = view.members_without(name.capability());
     if !older.is_empty() {
         let detail = format!("these nodes ignore this section until they are upgraded: {}", joined(&older));
         warn("settings_unsupported", detail);

@@ -180,6 +180,10 @@ impl Observer for Recording {
     }
 
     fn noted(&self, fact: &Fact) {
+        // The request is recorded already, and older readers do not know this fact.
+        if let Fact::CredentialsChanged { .. } = fact {
+            return;
+        }
         if let Fact::Rejected { from: None, .. } = fact {
             let now_ms = self.clock.now().tick.0.max(1);
             let last_ms = self.stranger_ms.load(Ordering::Relaxed);

@@ -106,6 +106,7 @@ impl Facts {
             }
             Fact::KeyStage { kid, stage } => info!(%kid, stage, "signing key changed stage"),
             Fact::WrappingKey { id, how } => info!(id, how, "wrapping key updated"),
+            Fact::CredentialsChanged { .. } => {}
             Fact::Dropped { cells } => debug!(cells, "tombstones dropped"),
             Fact::Diverged { with } => {
                 self.divergences.increment(1);

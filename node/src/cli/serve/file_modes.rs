@@ -44,8 +44,10 @@ pub(super) fn tighten(config: &Path, settings: &Settings) {
     ];
     let is_secret = |option: &str| SECRET_OPTIONS.iter().any(|end| option.ends_with(end));
     let secrets = parts(config, settings).into_iter().filter(|part| is_secret(&part.name)).map(|part| part.path);
-    let (own_secrets, other_secrets): (Vec<PathBuf>, Vec<PathBuf>) =
-        secrets.chain(settings.identity_key_file.clone()).partition(is_at_home);
+    let (own_secrets, other_secrets): (Vec<PathBuf>, Vec<PathBuf>) = secrets
+        .chain(settings.identity_key_file.clone())
+        .chain(settings.backup_key_file.clone())
+        .partition(is_at_home);
     let keys = [settings.tls_key.clone(), settings.tls_cert.with_file_name("ca.key")];
     let own_keys = keys.into_iter().chain(settings.users_file.clone()).filter(is_at_home);
     for path in state.into_iter().chain(own_secrets).chain(own_keys).flat_map(|path| with_companions(&path)) {

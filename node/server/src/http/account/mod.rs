@@ -4,6 +4,7 @@
 pub(super) mod app_passwords;
 pub(super) mod enrolment;
 mod form;
+pub(super) mod notifications;
 pub(super) mod profile;
 pub(super) mod ways_in;
 

@@ -53,6 +53,10 @@ pub(super) struct ProfileSection<'a> {
     /// Explains which source manages the profile, if the user cannot edit it.
     pub(super) managed: Option<Words<'a>>,
     pub(super) has_mail: bool,
+    pub(super) allows_name_change: bool,
+    pub(super) allows_email_change: bool,
+    /// The label of the email form; `None` if the user can neither change nor verify an address.
+    pub(super) email_action: Option<Words<'a>>,
     /// Describes the address that awaits confirmation.
     pub(super) pending: Option<Words<'a>>,
 }
@@ -61,10 +65,21 @@ impl<'a> ProfileSection<'a> {
     pub(super) fn of(app: &'a Pages, view: &View, user: &str) -> ProfileSection<'a> {
         let (text, profile) = (&app.text.own_profile, view.user(user).map(|user| user.profile));
         let pending = view.pending_email(user, app.now());
+        let is_verified = profile.is_some_and(|profile| profile.verified_address().is_some());
+        let has_address = profile.is_some_and(|profile| profile.email.is_some());
+        let email_action = match view.allows_email_change() {
+            true if !has_address => Some(text.add_email()),
+            true if is_verified => Some(text.change_email()),
+            true => Some(text.verify_email()),
+            false => (has_address && !is_verified).then(|| text.verify_only()),
+        };
         ProfileSection {
             display_name: profile.and_then(|profile| profile.name.clone()).unwrap_or_default(),
             basis: name_snapshot(view, user).unwrap_or_default().basis(),
-            is_verified: profile.is_some_and(|profile| profile.verified_address().is_some()),
+            is_verified,
+            allows_name_change: view.allows_name_change(),
+            allows_email_change: view.allows_email_change(),
+            email_action: email_action.filter(|_| app.mailer.is_there()),
             managed: view.profile_source(user).map(|source| match source {
                 ProfileSource::Directory => text.in_directory(),
                 ProfileSource::Provider(provider) => text.at_provider(provider.label()),

@@ -130,6 +130,7 @@ async fn status(State(app): State<Arc<App>>, _: Admin) -> Response {
     to_json(ClusterStatus {
         now,
         issuer,
+        last_backup: ops::backups::last(&app).map(|made| made.seconds()),
         nodes,
         warnings: [
             crate::settings::cluster_warnings(&view),

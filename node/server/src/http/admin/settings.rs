@@ -12,7 +12,7 @@ use symbolon_api::settings::{AdoptBody, SettingsBody, SettingsList, SettingsSect
 use symbolon_core::admin::{Editable, RemoveSettings, SaveSettings, SectionUpdate};
 use symbolon_core::ask::{Receipt, Refusal, Unavailable};
 use symbolon_core::fault::Invalid;
-use symbolon_core::state::{SectionName, View};
+use symbolon_core::state::{GeneralSection, SectionName, View};
 
 use super::conditional::{atomically, tagged};
 use super::routing::{Need, Routes};
@@ -85,7 +85,8 @@ pub(in crate::http) fn sections(app: &App) -> Vec<SettingsSection> {
     let fixed = [SectionName::Mail, SectionName::Directory, SectionName::Pages].into_iter().filter_map(describe);
     let providers = app.settings.provider_sections().into_iter().filter_map(describe);
     let keycloak = describe(SectionName::Keycloak).filter(|section| section.source == "cluster");
-    fixed.chain([policies::section(&app.handle.view())]).chain(keycloak).chain(providers).collect()
+    let general = GeneralSection::ALL.map(SectionName::General).into_iter().filter_map(describe);
+    fixed.chain([policies::section(&app.handle.view())]).chain(keycloak).chain(providers).chain(general).collect()
 }
 
 /// One section, as it applies on this node.
@@ -172,8 +173,8 @@ async fn save_all(
 }
 
 fn section_name(name: &str) -> Result<SectionName, ApiError> {
-    let problem = "unknown section; use mail, directory, pages, policies, keycloak or upstream.NAME, where NAME has \
-                   1 to 32 lowercase letters, digits or hyphens";
+    let problem = "unknown section; use mail, directory, pages, policies, accounts, lifetimes, backups, audit, \
+                   keycloak or upstream.NAME, where NAME has 1 to 32 lowercase letters, digits or hyphens";
     SectionName::parse(name).ok_or_else(|| ApiError::new(404, "not_found", problem))
 }
 

@@ -7,13 +7,13 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use symbolon_core::config::Upstream;
 use symbolon_core::oauth::{ProbeStep, probe_upstream};
-use symbolon_core::state::SectionName;
+use symbolon_core::state::{GeneralSection, SectionName};
 use symbolon_core::uri;
 use zeroize::{Zeroize, Zeroizing};
 
 use crate::config::{DirectorySettings, MailSettings};
-use crate::http::App;
 use crate::http::pages::mails::{About, Recipient};
+use crate::http::{App, ops};
 use crate::net::{fetch, urls};
 use crate::runtime::ports::ProbeReport;
 use crate::settings::Candidate;
@@ -73,7 +73,14 @@ async fn check_in_time(app: &App, candidate: &Candidate, user: Option<String>, t
             (Some(mail), _, _) => check_mail(app, mail, to).await,
             (_, Some(directory), _) => check_directory(app, directory, user).await,
             (_, _, Some(upstream)) => Ok(check_upstream(app, &upstream).await),
-            _ if matches!(candidate.section(), SectionName::Pages | SectionName::Keycloak) => {
+            _ if *candidate.section() == SectionName::General(GeneralSection::Backups) => {
+                ops::backups::test(app).await.ok_or_else(|| NOT_CONFIGURED.to_owned())
+            }
+            _ if matches!(
+                candidate.section(),
+                SectionName::Pages | SectionName::Keycloak | SectionName::General(_)
+            ) =>
+            {
                 Ok(only(Ok(VALID.to_owned())))
             }
             _ => Err(NOT_CONFIGURED.to_owned()),

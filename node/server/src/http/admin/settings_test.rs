@@ -83,9 +83,10 @@ pub(in crate::http) async fn test(
         ));
     }
     tracing::info!(actor = ?admin.0, section, "testing settings on all members");
+    let capability = SectionName::parse(section).map_or(Capability::SETTINGS, |name| name.capability());
     let mut tests = JoinSet::new();
     for member in app.members.others() {
-        tests.spawn(test_member(app.clone(), member, question.clone()));
+        tests.spawn(test_member(app.clone(), member, capability, question.clone()));
     }
     let own = result(app, view.identity.node, Ok(settings_probe::run(app, &request, to).await));
     let mut nodes = tests.join_all().await;
@@ -111,10 +112,15 @@ fn check_options(section: &str, to: Option<&str>, user: Option<&str>) -> Result<
     Err(ApiError::new(400, "invalid", problem))
 }
 
-async fn test_member(app: Arc<App>, member: NodeId, question: Arc<Zeroizing<Vec<u8>>>) -> NodeTestResult {
+async fn test_member(
+    app: Arc<App>,
+    member: NodeId,
+    capability: Capability,
+    question: Arc<Zeroizing<Vec<u8>>>,
+) -> NodeTestResult {
     // An older build would reject a large query before it reads the kind, and has no use for the secrets in it.
     let view = app.members.view();
-    if view.nodes.get(&member).is_some_and(|record| !record.capabilities.contains(&Capability::SETTINGS)) {
+    if view.nodes.get(&member).is_some_and(|record| !record.capabilities.contains(&capability)) {
         return result(&app, member, Err(Silence::Older));
     }
     let answer = tokio::time::timeout(MEMBER_TIMEOUT, app.members.ask(member, KIND, &question)).await;

@@ -117,7 +117,7 @@ impl Managed<'_> {
 #[template(path = "console/settings/tabs.html")]
 struct SettingsTabs<'a> {
     frame: &'a Frame,
-    tabs: [Tab<'a>; 7],
+    tabs: [Tab<'a>; 11],
 }
 
 struct Tab<'a> {
@@ -196,6 +196,10 @@ impl Frame {
             ("/ui/settings/providers", text.providers()),
             ("/ui/settings/directory", text.directory()),
             ("/ui/settings/policies", text.policies()),
+            ("/ui/settings/accounts", text.accounts()),
+            ("/ui/settings/lifetimes", text.lifetimes()),
+            ("/ui/settings/backups", text.backups()),
+            ("/ui/settings/audit", text.audit()),
             ("/ui/settings/keycloak", text.keycloak()),
             ("/ui/settings/tokens", text.tokens()),
         ];

@@ -253,7 +253,6 @@ async fn filled_page(
         let letter = client.map(|client| letter_of(&client.name)).unwrap_or_default();
         let refuse = format!("{}/authorize?{}", site.root, Authorize::refusal(query));
         let view = app.handle.view();
-        let config = &view.config;
         let accounts = if is_signed_in { view.upstream_identities(username) } else { Vec::new() };
         let is_linked =
             |upstream: &&Upstream| accounts.iter().any(|(_, account)| account.issuer == upstream.account_issuer());
@@ -262,7 +261,7 @@ async fn filled_page(
         let asks_password = view.credential(username).is_some() || (linked.is_empty() && !has_passkey);
         let upstreams = if asks_password { view.upstreams().collect() } else { linked };
         let offers_passkey = site.has_passkeys && (asks_password || has_passkey);
-        let (problem, stay_days) = (problem.clone(), (config.tokens.stay_ttl.as_secs() / 86_400) as usize);
+        let (problem, stay_days) = (problem.clone(), (view.stay_ttl().as_secs() / 86_400) as usize);
         let has_mail = app.mailer.is_there();
         let page = SignInPage {
             site,

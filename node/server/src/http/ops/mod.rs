@@ -1,6 +1,7 @@
 //! What operators and orchestrators ask: alive, ready, metrics. Alive means that this process answers, and no more.
 
 pub(super) mod authority;
+pub(super) mod backups;
 pub(super) mod conflicts;
 pub(super) mod names;
 pub(super) mod setup;
@@ -58,6 +59,7 @@ pub(super) fn readiness(app: &App) -> Readiness {
     }
     let mut alarms: Vec<Condition> =
         view.readiness.alarms.iter().chain(&of_certificate).chain(&app.rechecks.alarms()).map(told).collect();
+    alarms.extend(backups::alarm(app).iter().map(told));
     alarms.extend(conflicts::alarm(&view).iter().map(told));
     alarms.extend(app.name_alarms.of(&view).iter().map(told));
     alarms.extend(app.negotiator.alarm(&view).iter().map(told));

@@ -1,7 +1,9 @@
 //! Mails to people, with the texts and the branding of the pages. Names that people typed are escaped, as on a page.
 
+use std::collections::BTreeSet;
+
 use askama::Template;
-use symbolon_core::login::{Link, LinkPurpose, LoginFault, MakeLink, MakeMailedLink};
+use symbolon_core::login::{CredentialEvent, Link, LinkPurpose, LoginFault, MakeLink, MakeMailedLink};
 use symbolon_core::state::Profile;
 use symbolon_core::time::Wall;
 
@@ -41,6 +43,8 @@ pub(in crate::http) enum About<'a> {
     ConfirmEmail(WayIn<'a>),
     /// A notice to the former address that the account now has this one.
     EmailChanged(&'a str),
+    /// A notice that the user's password or factors have changed.
+    CredentialsChanged(&'a BTreeSet<CredentialEvent>),
     /// A test of the mail server.
     Test,
 }
@@ -151,7 +155,7 @@ impl App {
             About::Invitation(way) | About::Reset(way) | About::Forgotten(way) | About::ConfirmEmail(way) => {
                 way.needs_trusted_mail
             }
-            About::EmailChanged(_) | About::Test => false,
+            About::EmailChanged(_) | About::CredentialsChanged(_) | About::Test => false,
         };
         Message { to: email, place, subject, text, html, date, id, needs_trusted_mail }
     }
@@ -184,6 +188,16 @@ impl App {
             About::EmailChanged(address) => {
                 (text.changed(place), text.changed_lead(user, place, *address), None, vec![text.changed_by_other()])
             }
+            About::CredentialsChanged(events) => {
+                let own = &site.text.security_mail;
+                let notes = events.iter().map(|event| describe(&site.text, *event)).chain([own.unexpected()]);
+                (
+                    own.subject(place),
+                    own.lead(user, place, moment_in(&site.text, zone, self.now())),
+                    None,
+                    notes.collect(),
+                )
+            }
             About::Test => (text.test(place), text.test_lead(place), None, Vec::new()),
         };
         let colour = self.branding().accent.map_or_else(|| ACCENT.to_owned(), |accent| accent.on_white());
@@ -206,6 +220,20 @@ impl MailContent<'_> {
         let Site { name, host, .. } = self.site;
         paragraphs.push(if name == host { issuer.to_owned() } else { format!("{name}\n{issuer}") });
         paragraphs.join("\n\n") + "\n"
+    }
+}
+
+fn describe(text: &Texts, event: CredentialEvent) -> Words<'_> {
+    let text = &text.security_mail;
+    match event {
+        CredentialEvent::PasswordSet => text.password_set(),
+        CredentialEvent::PasswordRemoved => text.password_removed(),
+        CredentialEvent::AuthenticatorAdded => text.authenticator_added(),
+        CredentialEvent::AuthenticatorRemoved => text.authenticator_removed(),
+        CredentialEvent::PasskeyAdded => text.passkey_added(),
+        CredentialEvent::PasskeyRemoved => text.passkey_removed(),
+        CredentialEvent::RecoveryCodesCreated => text.recovery_codes_created(),
+        CredentialEvent::TwoFactorRemoved => text.two_factor_removed(),
     }
 }
 

@@ -1,5 +1,6 @@
 //! One running node, from its settings and ports to open sockets, until it stops. The command, tests and simulations all use it.
 
+mod backups;
 mod certificates;
 mod files;
 mod reload;
@@ -260,6 +261,7 @@ impl Node {
         let acme = certificates::prepare_acme(settings, &mut setup).await?;
         let directory = ports.directory.clone().filter(|_| !settings.directory.nodes.is_empty());
         let clock = ports.clock.clone();
+        let backups = backups::Scheduler { ports: ports.clone(), keys: setup.keys.clone() };
         let recording = Recording::of(settings, &mut ports);
         let node = Node::start_on(listeners.callers, setup, ports).await.map_err(|problem| match problem {
             NodeError::Boot(BootError::Belonging(doubt)) => {
@@ -271,16 +273,11 @@ impl Node {
             write_cluster_again(settings, &node.handle.view().roster);
         }
         certificates::maintain(&node, acme, clock);
+        backups.start(&node);
         if let Some(directory) = directory {
-            let file = settings.hosts_file();
-            let interval = settings.directory.nodes_interval;
-            task::spawn(directory::keep_asking(
-                directory,
-                node.handle.clone(),
-                file,
-                interval,
-                node.stop.subscribe(),
-            ));
+            let (file, interval, stop) =
+                (settings.hosts_file(), settings.directory.nodes_interval, node.stop.subscribe());
+            task::spawn(directory::keep_asking(directory, node.handle.clone(), file, interval, stop));
         }
         Ok(node.recorded(recording))
     }
@@ -553,7 +550,9 @@ impl Supervisor {
         // The driver outlives the server, so that open requests still get their answers.
         let (driver_stop, driver_stopped) = watch::channel(false);
         let auditing = responder.clone().maintain_audit_log();
-        let notifying = responder.keep_notifying_apps();
+        let notifying = async {
+            _ = tokio::join!(responder.clone().keep_notifying_apps(), responder.clone().keep_notifying_users())
+        };
         let further: JoinSet<()> = further.into_iter().map(|server| server.run(stop.subscribe())).collect();
         let serving = async { drop(tokio::join!(server, further.join_all(), ldap, linking)) };
         let shared = self.shared.clone();

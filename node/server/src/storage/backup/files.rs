@@ -23,10 +23,16 @@ const OPEN: [&str; 9] = [
     "pages.logo",
     "pages.dark_logo",
 ];
-/// Options whose files are not backed up as such. The database and the identity are members of their own. The key of a protected identity is kept
+/// Options whose files are not backed up as such. The database and the identity are members of their own. The keys of the identity and of backups are kept
 /// apart on purpose, and each pod gets a new token.
-const ELSEWHERE: [&str; 4] =
-    ["node.data_dir", "node.identity_file", "node.identity_key_file", "kubernetes.token_file"];
+const ELSEWHERE: [&str; 6] = [
+    "node.data_dir",
+    "node.identity_file",
+    "node.identity_key_file",
+    "node.backup_dir",
+    "node.backup_key_file",
+    "kubernetes.token_file",
+];
 
 /// One file of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]

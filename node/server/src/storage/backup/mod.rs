@@ -5,6 +5,7 @@
 //! backups are kept is not enough to add an administrator to one.
 
 mod archive;
+pub(crate) mod destination;
 mod files;
 mod owner;
 mod seal;

@@ -18,7 +18,8 @@ use super::{UNCHANGED, WaitArgs, change_or, made, show};
 use crate::cli::Failure;
 
 const PATH: &str = "/api/admin/settings";
-const SECTION_HELP: &str = "The section: mail, directory, pages, policies, keycloak, or upstream.NAME for a provider";
+const SECTION_HELP: &str = "The section: mail, directory, pages, policies, accounts, lifetimes, backups, audit, keycloak, \
+                            or upstream.NAME for a provider";
 
 #[derive(Subcommand)]
 pub(in crate::cli) enum SettingsCommand {

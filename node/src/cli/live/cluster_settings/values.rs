@@ -153,8 +153,8 @@ impl Keys {
         }
         SectionName::parse(section).map(|name| Keys(settings::fields(&name))).ok_or_else(|| {
             Failure::Usage(format!(
-                "unknown section {section:?}: use mail, directory, pages, policies, keycloak or upstream.NAME, where \
-                 NAME consists of lowercase letters, digits and hyphens"
+                "unknown section {section:?}: use mail, directory, pages, policies, accounts, lifetimes, backups, \
+                 audit, keycloak or upstream.NAME, where NAME consists of lowercase letters, digits and hyphens"
             ))
         })
     }
@@ -261,6 +261,7 @@ pub(super) fn help() -> String {
     let describe = |(section, title): (&str, &str)| {
         Some(Keys::of(section).ok()?.parser().help().replacen("Fields:", &format!("Keys of {title}:"), 1))
     };
-    let fixed = ["mail", "directory", "pages", "policies"].map(|section| (section, section));
+    let fixed = ["mail", "directory", "pages", "policies", "accounts", "lifetimes", "backups", "audit"]
+        .map(|section| (section, section));
     fixed.into_iter().chain([("upstream.any", "upstream.NAME")]).filter_map(describe).collect::<Vec<_>>().join("\n")
 }

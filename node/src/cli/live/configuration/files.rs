@@ -314,7 +314,18 @@ impl Reader<'_> {
         });
         let common = if kind == "settings" && name == "policies" { "policies" } else { kind };
         let Some(keys) = section.as_ref().or(self.keys.get(common)) else {
-            let sections = ["mail", "directory", "pages", "policies", "keycloak", "upstream.NAME"];
+            let sections = [
+                "mail",
+                "directory",
+                "pages",
+                "policies",
+                "accounts",
+                "lifetimes",
+                "backups",
+                "audit",
+                "keycloak",
+                "upstream.NAME",
+            ];
             return self.error(&source.at(offset), &unknown("section", &name, &sections));
         };
         let file = source.path.display().to_string();

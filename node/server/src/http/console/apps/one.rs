@@ -267,7 +267,7 @@ fn page<'a>(
         },
         start: start_of(id, client, &view.issuer_for(client)),
         issuer: view.issuer_for(client).into_owned(),
-        default_minutes: minutes(u32::try_from(view.config.tokens.access_ttl.as_secs()).unwrap_or(u32::MAX)),
+        default_minutes: minutes(u32::try_from(view.access_ttl().as_secs()).unwrap_or(u32::MAX)),
         access: access.in_words(&console.app.text),
         scopes: scopes(view, &said),
         said,

@@ -323,12 +323,13 @@ pub(in crate::http::console) fn clock(text: &Texts, at: Wall) -> Words<'static> 
 }
 
 /// How long ago something was.
-fn ago(text: &Texts, at: Wall, now: Wall) -> Words<'_> {
+pub(super) fn ago(text: &Texts, at: Wall, now: Wall) -> Words<'_> {
     let (text, seconds) = (&text.cluster, now.seconds().saturating_sub(at.seconds()) as usize);
     match seconds {
         0 => text.just_now(),
         1..60 => text.seconds_ago(seconds),
         60..3600 => text.minutes_ago(seconds / 60),
-        _ => text.hours_ago(seconds / 3600),
+        3600..172_800 => text.hours_ago(seconds / 3600),
+        _ => text.days_ago(seconds / 86_400),
     }
 }

@@ -10,7 +10,7 @@ use symbolon_core::crypto::JwsAlgorithm;
 use symbolon_core::state::{Client, KeyStage, Member, NodeRecord, Profile, PublishedKey, View};
 use symbolon_core::time::Wall;
 
-use super::{Drawn, latest, probes};
+use super::{Drawn, draw, latest, lock, probes};
 use crate::http::admin::issuer_url;
 use crate::http::admin::node_name::name_or_id;
 use crate::http::console::Console;
@@ -41,6 +41,9 @@ struct OverviewPage<'a> {
     /// The only node to which the issuer URL leads.
     issuer_node: Option<Arc<str>>,
     has_conflicts: bool,
+    /// The age and the node of the latest backup.
+    last_backup: Option<Words<'a>>,
+    has_backup_schedule: bool,
     coming: Vec<Coming<'a>>,
     /// The numbers of apps and people, up to the counting limit.
     apps: usize,
@@ -74,10 +77,19 @@ async fn show(console: Console, RawQuery(query): RawQuery) -> Response {
         drawn: &drawn,
         issuer_node: issuer_url::single_point_of_failure(&view),
         has_conflicts: view.conflicts().next().is_some(),
+        last_backup: last_backup(app, &view, &app.text),
+        has_backup_schedule: view.backup_schedule().is_some(),
         coming: coming(app, &view, &app.text),
         apps: count(Client::COLLECTION),
         people: count(Profile::COLLECTION),
     })
+}
+
+/// Describes the latest backup of any reachable node. Each contains all replicated data.
+fn last_backup<'a>(app: &App, view: &View, text: &'a Texts) -> Option<Words<'a>> {
+    let own = ops::backups::last(app).map(|made| (made, view.identity.node));
+    let (made, node) = lock(&app.watch.probes).backups().chain(own).max()?;
+    Some(text.backup_status.last(draw::ago(text, made, app.now()), name_or_id(view, node)))
 }
 
 /// The keys and certificates that expire next, the earliest first.

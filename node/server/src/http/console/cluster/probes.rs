@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use super::lock;
 use crate::cluster::members::Silence;
 use crate::http::App;
-use crate::http::peer::query::readiness::KIND;
+use crate::http::peer::query::readiness::{KIND, NodeReport};
 use crate::runtime::task;
 
 /// The minimum time between two probes of one peer.
@@ -36,6 +36,7 @@ struct Probe {
     started: Option<Tick>,
     is_running: bool,
     outcome: Option<Outcome>,
+    last_backup: Option<Wall>,
 }
 
 enum Outcome {
@@ -56,6 +57,11 @@ impl Probes {
             Outcome::Reported { readiness, at } => (now.0 < at.0 + VALID_MS).then_some(readiness),
             Outcome::Failed { .. } => None,
         }
+    }
+
+    /// The time of the last backup of each peer that reported one in its latest probe.
+    pub(super) fn backups(&self) -> impl Iterator<Item = (Wall, NodeId)> {
+        self.0.iter().filter_map(|(node, probe)| Some((probe.last_backup?, *node)))
     }
 
     /// Whether the latest probe failed, and the peer has sent nothing since.
@@ -103,15 +109,19 @@ pub(super) async fn read(app: &Arc<App>) {
 
 async fn run(app: Arc<App>, node: NodeId, last_exchange: Option<Wall>) {
     let reported = |readiness| Outcome::Reported { readiness, at: app.clock.now().tick };
+    let mut last_backup = None;
     let outcome = match tokio::time::timeout(TIMEOUT, app.members.ask(node, KIND, &[])).await {
-        Ok(Ok(response)) => serde_json::from_slice(&response).ok().map(reported),
+        Ok(Ok(response)) => serde_json::from_slice(&response).ok().map(|report: NodeReport| {
+            last_backup = report.last_backup_ms.map(Wall);
+            reported(report.readiness)
+        }),
         Ok(Err(silence)) if silence.is_rejection(Reject::Unavailable) => Some(reported(not_caught_up(&app, node))),
         Ok(Err(silence)) if silence.is_rejection(Reject::Busy) => None,
         Ok(Err(Silence::Older | Silence::Refused(_))) => None,
         Ok(Err(Silence::Lost(_))) | Err(_) => Some(Outcome::Failed { last_exchange }),
     };
     if let Some(probe) = lock(&app.watch.probes).0.get_mut(&node) {
-        (probe.is_running, probe.outcome) = (false, outcome);
+        (probe.is_running, probe.outcome, probe.last_backup) = (false, outcome, last_backup);
     }
 }
 

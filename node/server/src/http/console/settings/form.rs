@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use symbolon_api::presets::Preset;
 use symbolon_core::config::Policies;
-use symbolon_core::state::SectionName;
+use symbolon_core::state::{GeneralSection, SectionName};
 
 use crate::config::options::OptionKind;
 use crate::settings::{self, Upload};
@@ -17,6 +17,7 @@ pub(super) enum Area {
     Directory,
     Policies,
     Keycloak,
+    General(GeneralSection),
 }
 
 /// The form of one section.
@@ -62,6 +63,10 @@ impl Area {
             Area::Directory => "/ui/settings/directory",
             Area::Policies => "/ui/settings/policies",
             Area::Keycloak => "/ui/settings/keycloak",
+            Area::General(GeneralSection::Accounts) => "/ui/settings/accounts",
+            Area::General(GeneralSection::Lifetimes) => "/ui/settings/lifetimes",
+            Area::General(GeneralSection::Backups) => "/ui/settings/backups",
+            Area::General(GeneralSection::Audit) => "/ui/settings/audit",
         }
     }
 }
@@ -90,6 +95,7 @@ impl Form {
             Area::Provider => Some(SectionName::Upstream(self.name.clone())),
             Area::Directory => Some(SectionName::Directory),
             Area::Keycloak => Some(SectionName::Keycloak),
+            Area::General(section) => Some(SectionName::General(section)),
             Area::Policies => None,
         }
     }
@@ -108,6 +114,7 @@ impl Form {
             (Area::Site, _) => return vec!["name", "logo", "dark_logo", "accent", "help"],
             (Area::Keycloak, _) => return vec!["realms", "base_url"],
             (Area::Mail, _) => return vec!["server", "from", "user", "password"],
+            (Area::General(section), _) => return section.keys().map(|key| key.name).collect(),
             (Area::Directory, _) => {
                 return vec!["urls", "bind_dn", "password", "people", "ca", "groups", "trust_email"];
             }

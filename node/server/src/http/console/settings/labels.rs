@@ -1,5 +1,7 @@
 //! The labels and help texts of the settings forms.
 
+use symbolon_core::state::GeneralSection;
+
 use super::form::{Area, Form};
 use crate::i18n::{Texts, Words};
 
@@ -14,6 +16,10 @@ pub(super) fn heading<'a>(text: &'a Texts, form: &Form) -> [Words<'a>; 2] {
         Area::Directory => [tabs.directory(), text.settings_directory.lead()],
         Area::Policies => [tabs.policies(), text.settings_policies.lead()],
         Area::Keycloak => [tabs.keycloak(), text.settings_keycloak.lead()],
+        Area::General(GeneralSection::Accounts) => [tabs.accounts(), text.settings_general.accounts_lead()],
+        Area::General(GeneralSection::Lifetimes) => [tabs.lifetimes(), text.settings_general.lifetimes_lead()],
+        Area::General(GeneralSection::Backups) => [tabs.backups(), text.settings_general.backups_lead()],
+        Area::General(GeneralSection::Audit) => [tabs.audit(), text.settings_general.audit_lead()],
     }
 }
 
@@ -26,6 +32,7 @@ pub(super) fn field<'a>(text: &'a Texts, area: Area, key: &str) -> [Words<'a>; 2
         Area::Directory => directory(text, key),
         Area::Policies => policies(text, key),
         Area::Keycloak => keycloak(text, key),
+        Area::General(_) => general(text, key),
     };
     words.unwrap_or_else(|| [Words::of(key), Words::of("")])
 }
@@ -145,6 +152,23 @@ fn policies<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
         "min_password_length" => [text.min_password_length(), text.min_password_length_help()],
         "suspend_app_passwords" => [text.suspend_app_passwords(), text.suspend_app_passwords_help()],
         "require_recent_sign_in" => [text.require_recent_sign_in(), text.require_recent_sign_in_help()],
+        _ => return None,
+    })
+}
+
+fn general<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+    let text = &text.settings_general;
+    Some(match key {
+        "allow_name_change" => [text.allow_name_change(), text.allow_name_change_help()],
+        "allow_email_change" => [text.allow_email_change(), text.allow_email_change_help()],
+        "notify_credential_changes" => [text.notify_credential_changes(), text.notify_credential_changes_help()],
+        "session_minutes" => [text.session_minutes(), text.session_minutes_help()],
+        "stay_signed_in_days" => [text.stay_signed_in_days(), text.stay_signed_in_days_help()],
+        "access_token_minutes" => [text.access_token_minutes(), text.access_token_minutes_help()],
+        "offline_access_days" => [text.offline_access_days(), text.offline_access_days_help()],
+        "interval_hours" => [text.interval_hours(), text.interval_hours_help()],
+        "keep" => [text.keep(), text.keep_help()],
+        "retention_days" => [text.retention_days(), text.retention_days_help()],
         _ => return None,
     })
 }

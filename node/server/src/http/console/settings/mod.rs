@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_api::settings::{SettingsBody, SettingsSection, SettingsTestBody};
 use symbolon_core::admin::Editable;
-use symbolon_core::state::{MAX_SITE_LOGO_BYTES, View};
+use symbolon_core::state::{GeneralSection, MAX_SITE_LOGO_BYTES, View};
 
 use self::draft::Draft;
 use self::form::{Area, Control, Form};
@@ -35,7 +35,8 @@ type Page = Result<Response, Response>;
 
 pub(super) fn routes() -> Routes {
     let areas = [Area::Site, Area::Mail, Area::Directory, Area::Policies, Area::Keycloak];
-    let routes = areas.into_iter().fold(Routes::new(), |routes, area| {
+    let areas = areas.into_iter().chain(GeneralSection::ALL.map(Area::General));
+    let routes = areas.fold(Routes::new(), |routes, area| {
         let show = move |console: Console, RawQuery(query): RawQuery| show(console, Form::of(area), query);
         let submit = move |console: Console, request: Request| async move {
             let upload = read::uploads(request).await;

@@ -182,7 +182,7 @@ pub(super) fn render(
     let test_input = match form.area {
         Area::Mail => Some([text.settings_mail.test_to(), text.settings_mail.test_to_help()]),
         Area::Directory => Some([text.settings_directory.test_user(), text.settings_directory.test_user_help()]),
-        Area::Site | Area::Provider | Area::Policies | Area::Keycloak => None,
+        Area::Site | Area::Provider | Area::Policies | Area::Keycloak | Area::General(_) => None,
     };
     let offers_presets = form.area == Area::Directory && section.source == "default";
     let presets = if offers_presets { presets::cards(text, "directory", query) } else { Vec::new() };

@@ -1,10 +1,23 @@
 //! Reports this node's readiness and alarms to another member, whose console shows them.
 
+use serde::{Deserialize, Serialize};
+use symbolon_api::readiness::Readiness;
+
 use crate::http::{App, ops};
 
 /// The name of this kind of query.
 pub(crate) const KIND: &str = "readiness";
 
+/// The response. Older builds send and read only the readiness.
+#[derive(Serialize, Deserialize)]
+pub(in crate::http) struct NodeReport {
+    #[serde(flatten)]
+    pub readiness: Readiness,
+    pub last_backup_ms: Option<u64>,
+}
+
 pub(super) fn answer(app: &App) -> Result<Vec<u8>, String> {
-    serde_json::to_vec(&ops::readiness(app)).map_err(|problem| problem.to_string())
+    let report =
+        NodeReport { readiness: ops::readiness(app), last_backup_ms: ops::backups::last(app).map(|made| made.0) };
+    serde_json::to_vec(&report).map_err(|problem| problem.to_string())
 }

@@ -1,0 +1,190 @@
+//! Writes and verifies one backup, for `symbolon backup` and for the schedule. The archive gets its final name only
+//! once it is complete. Errors are messages for the operator.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use symbolon_core::crypto::Crypto;
+use symbolon_core::replica::{Auditor, IdentityKeys};
+use symbolon_core::time::Wall;
+
+use crate::config::Settings;
+use crate::crypto::identity::ProtectionKey;
+use crate::crypto::password;
+use crate::storage::backup::destination::record_backup;
+use crate::storage::backup::{ArchiveWriter, Backup, DATABASE, FORMAT, Manifest, NodeFile, Seal, parts};
+use crate::storage::store;
+
+/// The name of the unencrypted snapshot. It stays in the data directory, so that a crash leaves no password hashes
+/// where backups are kept. The next backup replaces a leftover.
+const SNAPSHOT: &str = "symbolon.db.snapshot";
+
+/// A backup in progress. Dropping it removes its temporary files.
+pub struct BackupJob<'a> {
+    settings: &'a Settings,
+    keys: &'a IdentityKeys,
+    crypto: &'a Crypto,
+    file: PathBuf,
+    database: PathBuf,
+    /// The unfinished file, which is locked.
+    archive: File,
+    _data_dir_lock: File,
+}
+
+/// A verified copy of the database.
+pub struct Snapshot {
+    /// Whether the database was lost, damaged or restored, so that it may be empty or stale.
+    pub is_unconfirmed: bool,
+    made: Wall,
+    peers: usize,
+}
+
+impl<'a> BackupJob<'a> {
+    /// Waits for other backups of the node, and creates the unfinished file beside `target`.
+    pub fn begin(
+        settings: &'a Settings,
+        keys: &'a IdentityKeys,
+        crypto: &'a Crypto,
+        target: &Path,
+    ) -> Result<BackupJob<'a>, String> {
+        let beside = |suffix: &str| {
+            let mut name = target.as_os_str().to_owned();
+            name.push(suffix);
+            PathBuf::from(name)
+        };
+        let (file, data_dir) = (beside(".unfinished"), &settings.data_dir);
+        // Concurrent backups of one node take turns, because they share the name of the snapshot.
+        let directory = File::open(data_dir).and_then(|directory| directory.lock().map(|()| directory));
+        let directory = directory.map_err(|problem| format!("{}: {problem}", data_dir.display()))?;
+        let failed = |problem: io::Error| format!("{}: {problem}", file.display());
+        let archive =
+            OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).open(&file).map_err(failed)?;
+        match archive.try_lock() {
+            Ok(()) => {}
+            Err(fs::TryLockError::WouldBlock) => {
+                return Err(format!("another process is already writing {}", target.display()));
+            }
+            Err(fs::TryLockError::Error(problem)) => return Err(failed(problem)),
+        }
+        // An interrupted backup of an older build left its snapshot beside the target.
+        fs::remove_file(beside(".database")).unwrap_or_default();
+        let database = data_dir.join(SNAPSHOT);
+        Ok(BackupJob { settings, keys, crypto, file, database, archive, _data_dir_lock: directory })
+    }
+
+    /// The files to remove if the process is interrupted.
+    pub fn temporary_files(&self) -> [PathBuf; 2] {
+        [self.file.clone(), self.database.clone()]
+    }
+
+    /// Copies the database, while the node may be writing to it.
+    pub fn snapshot(&self, made: Wall) -> Result<Snapshot, String> {
+        let auditor = Auditor::new(self.crypto.clone(), self.keys.clone());
+        let peers = store::copy(&self.settings.database(), &self.database, &auditor).map_err(explained)?;
+        let is_unconfirmed = store::is_unconfirmed(&self.database, self.keys.node()).map_err(explained)?;
+        Ok(Snapshot { is_unconfirmed, made, peers })
+    }
+
+    /// Writes and verifies the archive. Returns its manifest, and the private files that it omits without a key.
+    pub fn write(
+        &self,
+        snapshot: &Snapshot,
+        key: Option<&ProtectionKey>,
+    ) -> Result<(Manifest, Vec<NodeFile>), String> {
+        let sealed = key.map(|_| password::new_derivation(self.crypto));
+        let secret = key.zip(sealed.as_ref()).map(|(key, derivation)| key.derived(derivation));
+        let seal = secret.transpose().map_err(explained)?.map(|secret| Seal::new(self.crypto.clone(), secret));
+        let manifest = Manifest {
+            format: FORMAT,
+            build: env!("CARGO_PKG_VERSION").to_owned(),
+            made_ms: snapshot.made.0,
+            node: self.keys.node().to_string(),
+            name: self.settings.node_name.clone(),
+            peers: snapshot.peers,
+            configuration: std::path::absolute(&self.settings.file).unwrap_or_else(|_| self.settings.file.clone()),
+            sealed,
+        };
+        let (included, omitted): (Vec<NodeFile>, Vec<NodeFile>) = parts(&manifest.configuration, self.settings)
+            .into_iter()
+            .filter(|part| part.path.is_file())
+            .partition(|part| seal.is_some() || !part.is_private);
+        self.write_archive(&manifest, &included, seal.as_ref()).map_err(explained)?;
+        self.verify(&included, seal.as_ref())?;
+        Ok((manifest, omitted))
+    }
+
+    fn write_archive(&self, manifest: &Manifest, included: &[NodeFile], seal: Option<&Seal>) -> io::Result<()> {
+        self.archive.set_len(0)?;
+        let mut writer = ArchiveWriter::begin(BufWriter::new(&self.archive), manifest, seal)?;
+        for part in included {
+            let named =
+                |problem: io::Error| io::Error::new(problem.kind(), format!("{}: {problem}", part.path.display()));
+            writer.add(&part.name, &part.path).map_err(named)?;
+        }
+        writer.add(DATABASE, &self.database)?;
+        writer.end(self.keys, manifest.made_ms / 1000)?.flush()?;
+        self.archive.sync_all()
+    }
+
+    /// Reads the archive as `restore` will.
+    fn verify(&self, included: &[NodeFile], seal: Option<&Seal>) -> Result<(), String> {
+        let backup = Backup::read(&self.file).map_err(explained)?;
+        let names = included.iter().map(|part| part.name.as_str()).chain([DATABASE]);
+        if !names.eq(backup.members.iter().map(|member| &*member.name)) {
+            return Err(format!("{} changed during the backup: try again", self.file.display()));
+        }
+        for part in included {
+            let read = backup.bytes(&part.name, seal).map_err(explained)?;
+            let is_same = fs::read(&part.path).is_ok_and(|now| read.is_some_and(|read| *read == now));
+            // The peers file may grow at any time, when other members sign statements.
+            if !is_same && part.path != self.settings.peers_file() {
+                return Err(format!("{} changed during the backup: try again", part.path.display()));
+            }
+        }
+        backup.extract(DATABASE, seal, &mut io::sink()).map_err(explained).map(drop)
+    }
+
+    /// Copies the archive to a stream, and returns its size.
+    pub fn send(self, snapshot: &Snapshot, out: &mut impl Write) -> io::Result<u64> {
+        let length = io::copy(&mut File::open(&self.file)?, out)?;
+        out.flush()?;
+        self.record(snapshot);
+        Ok(length)
+    }
+
+    /// Moves the archive to its final name, and returns its size.
+    pub fn finish(self, snapshot: &Snapshot, target: &Path) -> Result<u64, String> {
+        let directory = target.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        fs::rename(&self.file, target).and_then(|()| File::open(directory)?.sync_all()).map_err(explained)?;
+        self.record(snapshot);
+        fs::metadata(target).map(|metadata| metadata.len()).map_err(explained)
+    }
+
+    fn record(&self, snapshot: &Snapshot) {
+        if !snapshot.is_unconfirmed
+            && let Err(problem) = record_backup(&self.settings.data_dir, snapshot.made)
+        {
+            tracing::warn!(%problem, "the backup is complete, but its time cannot be recorded");
+        }
+    }
+}
+
+impl Drop for BackupJob<'_> {
+    fn drop(&mut self) {
+        for file in [&self.file, &self.database] {
+            fs::remove_file(file).unwrap_or_default();
+        }
+    }
+}
+
+/// The message for a problem, with a hint if the disk is full.
+fn explained(problem: impl std::fmt::Display) -> String {
+    let mut message = problem.to_string();
+    if ["disk is full", "No space left"].iter().any(|sign| message.contains(sign)) {
+        message += "\nNo backup was written. Both the data directory and the destination require free space equal to \
+                    the size of the database";
+    }
+    message
+}

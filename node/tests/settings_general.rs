@@ -1,0 +1,85 @@
+//! Scheduled backups on a real node, and the general sections in `apply`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use crate::common::solo::Solo;
+use crate::common::trio::eventually;
+
+fn files(directory: &Path) -> Vec<PathBuf> {
+    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+}
+
+fn first_backup(directory: &Path) -> String {
+    let find = || files(directory).into_iter().find(|path| path.extension().is_some_and(|it| it == "tar"));
+    eventually("a backup is written", || find().is_some());
+    find().expect("a backup").display().to_string()
+}
+
+fn has_alarm(solo: &Solo) -> bool {
+    solo.tells(&["status"], "").to_string().contains("backup_failed")
+}
+
+#[test]
+fn retention_deletes_only_the_nodes_own_scheduled_backups() {
+    let solo = Solo::start("");
+    let directory = solo.dir.path().join("solo/data/backups");
+    solo.tells(&["settings", "set", "backups", "interval_hours=24"], "");
+    let backup = first_backup(&directory);
+    assert_eq!(solo.tells(&["backup", "--verify", &backup], "")["signature_verified"], true);
+
+    let own = |rest: &str| PathBuf::from(format!("{}-{rest}", backup.rsplit_once('-').unwrap().0));
+    let (expired, of_peer) = (own("20200102T000000Z.tar"), directory.join("scheduled-peer-20200101T000000Z.tar"));
+    let kept =
+        [own("20200103T000000Z.tar"), own("copy-20200101T000000Z.tar"), own("20200101T000000Z.tar.gz"), of_peer];
+    kept.iter().chain([&expired]).for_each(|path| fs::write(path, "").unwrap());
+    fs::create_dir(own("20200101T000000Z.tar")).unwrap();
+    solo.tells(&["settings", "set", "backups", "keep=2"], "");
+    eventually("the oldest backup is deleted", || !expired.exists());
+    assert_eq!(files(&directory).len(), kept.len() + 2);
+    assert!(!has_alarm(&solo));
+}
+
+#[test]
+fn missing_key_raises_the_alarm_until_a_full_backup_succeeds() {
+    let options = "[node]\nbackup_dir = \"copies\"\nbackup_key_file = \"backup.key\"";
+    let solo = Solo::start_with(|text, _| text.replace("[node]", options));
+    solo.tells(&["settings", "set", "backups", "interval_hours=24"], "");
+    eventually("the alarm is raised", || has_alarm(&solo));
+    solo.refuses(&["settings", "test", "backups"]);
+
+    let key = solo.dir.path().join("solo/backup.key");
+    fs::write(&key, "correct horse battery\n").unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    solo.tells(&["settings", "set", "backups", "interval_hours=12"], "");
+    let backup = first_backup(&solo.dir.path().join("solo/copies"));
+    eventually("the alarm ends", || !has_alarm(&solo));
+    let verified = solo.tells(&["backup", "--verify", &backup, "--key-file", key.to_str().unwrap()], "");
+    assert!(verified["backup"]["sealed"].is_string());
+}
+
+#[test]
+fn apply_restores_a_restriction_and_keeps_a_stricter_default() {
+    let solo = Solo::start("");
+    let directory = solo.dir.path().join("files");
+    fs::create_dir(&directory).unwrap();
+    let apply = |text: &str| {
+        fs::write(directory.join("main.toml"), format!("[group.staff]\n{text}")).unwrap();
+        solo.tells(&["apply", directory.to_str().unwrap(), "--yes", "--delete"], "");
+        let value = |section: &str, key: &str| -> Value {
+            solo.tells(&["settings", "show", section], "")["values"][key].take()
+        };
+        json!([value("accounts", "allow_email_change"), value("audit", "retention_days")])
+    };
+    let text = "[settings.accounts]\nallow_email_change = false\n[settings.audit]\nretention_days = 90\n";
+    assert_eq!(apply(text), json!([false, 90]));
+    for section in ["accounts", "audit"] {
+        solo.tells(&["settings", "remove", section], "");
+    }
+    assert_eq!(apply(text), json!([false, 365]));
+    assert_eq!(apply(""), json!([true, 365]));
+    assert_eq!(apply(text), json!([false, 90]));
+}
