@@ -109,6 +109,7 @@ const UPWARDS: &[(&str, &[&str])] = &[
 /// A name with `::` is a module that is layered separately from its folder.
 const SERVER: Layers = &[
     &["cluster::join", "runtime::node"],
+    &["storage::backup_job"],
     &["runtime::driver", "http", "storage::store"],
     &["storage::backup", "setup::first_start", "storage::recording", "runtime::systemd", "settings", "ldap"],
     &["setup::branding", "pki::acme", "pki::certificate", "setup::new_node", "cluster::new_pod"],

@@ -24,6 +24,7 @@ impl Recorder {
         let kind = match fact {
             // Other entries already cover these facts: starts, failed rounds and refused messages.
             Fact::Booted { .. } | Fact::Apart { .. } | Fact::PeerLost { .. } | Fact::PeerBack { .. } => return,
+            Fact::CredentialsChanged { .. } => return,
             Fact::Changed { request, .. } => return self.changed(node, request),
             Fact::Merged { from, cells, full } => {
                 let what = format!("merge {cells} {}", plural(*cells, "cell", "cells"));

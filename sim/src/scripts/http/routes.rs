@@ -178,6 +178,10 @@ const CONSOLE: &[Row] = &[
     ("GET POST", "/ui/settings/directory", FreshAdmin, "urls=ldaps://ldap.example&people=dc%3Dexample"),
     ("GET POST", "/ui/settings/directory/remove", FreshAdmin, ""),
     ("GET POST", "/ui/settings/policies", FreshAdmin, "two_factor=everyone"),
+    ("GET POST", "/ui/settings/accounts", FreshAdmin, "notify_credential_changes=on"),
+    ("GET POST", "/ui/settings/lifetimes", FreshAdmin, "session_minutes=5"),
+    ("GET POST", "/ui/settings/backups", FreshAdmin, "keep=1"),
+    ("GET POST", "/ui/settings/audit", FreshAdmin, "retention_days=30"),
     ("GET POST", "/ui/settings/keycloak", FreshAdmin, "realms=intruders"),
     ("GET", "/ui/settings/providers", Admin, ""),
     (

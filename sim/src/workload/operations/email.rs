@@ -4,6 +4,7 @@ use symbolon_core::admin::EditUser;
 use symbolon_core::login::{ConfirmEmailChange, ForgotPassword, ReadEmailLink, RequestEmailChange};
 
 use super::edits::Target;
+use super::general_settings::forbids_address_changes;
 use super::links::LINK;
 use super::*;
 use crate::worlds::turmoil_mode::MailFault;
@@ -84,9 +85,14 @@ async fn request_change(cx: &Client) -> Outcome {
             .to_string())
     };
     let pending = Scope(format!("the requested address of {}", cx.user));
-    let url = cx.with(&session).replaces([pending.clone()]).send(send).await?;
+    let url = cx.with(&session).needs(!forbids_address_changes()).replaces([pending.clone()]).send(send).await?;
     cx.issue(
-        CONFIRMATION.of(cx.user, last_segment(&url)).of_sign_in().ends_with([pending, address(cx.user)]).lasts(DAY_S),
+        CONFIRMATION
+            .of(cx.user, last_segment(&url))
+            .of_sign_in()
+            .ends_with([pending, address(cx.user)])
+            .needs(!forbids_address_changes())
+            .lasts(DAY_S),
     );
     Ok(())
 }

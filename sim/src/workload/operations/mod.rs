@@ -10,6 +10,7 @@ mod console;
 mod edits;
 mod email;
 mod factors;
+mod general_settings;
 mod invitations;
 mod ldap;
 mod links;
@@ -54,6 +55,7 @@ const FEATURES: &[&[Operation]] = &[
     console::OPERATIONS,
     email::OPERATIONS,
     factors::OPERATIONS,
+    general_settings::OPERATIONS,
     invitations::OPERATIONS,
     ldap::OPERATIONS,
     links::OPERATIONS,

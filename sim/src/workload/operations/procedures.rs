@@ -98,6 +98,7 @@ procedures! {
     "recreate-objects" "an import and an administrator reuse the names of deleted objects",
     "release-objects" "an administrator releases objects from a configuration",
     "guard-settings" "a script tests invalid settings and changes a provider's issuer",
+    "notify-user" "an administrator turns on security notifications and backups",
     "mistype-forms" "an administrator submits forms with mistakes",
     "use-dpop" "a native app binds its tokens to a key",
 }

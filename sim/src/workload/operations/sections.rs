@@ -29,7 +29,7 @@ pub(super) fn read(view: &View, name: &str) -> Option<Value> {
     Some(view.section(&section(name))?.settings.values.iter().map(|(key, value)| (key, to_json(value))).collect())
 }
 
-/// Sets strings and lists. Null removes a key.
+/// Sets keys. Null removes a key.
 pub(super) async fn patch(admin: &Admin<'_>, name: &str, values: Value) -> Outcome {
     let based_on = admin.cx.snapshot().view.section(&section(name)).map(|it| it.settings.clone());
     let mut settings = based_on.clone().unwrap_or_default();
@@ -38,6 +38,10 @@ pub(super) async fn patch(admin: &Admin<'_>, name: &str, values: Value) -> Outco
             Value::Null => _ = settings.values.remove(&key),
             Value::String(text) if key == "client_secret" => _ = settings.secrets.insert(key, text),
             Value::String(text) => _ = settings.values.insert(key, SettingValue::Text(text)),
+            Value::Bool(flag) => _ = settings.values.insert(key, SettingValue::Flag(flag)),
+            number @ Value::Number(_) => {
+                _ = settings.values.insert(key, SettingValue::Number(serde_json::from_value(number)?))
+            }
             list => _ = settings.values.insert(key, SettingValue::List(serde_json::from_value(list)?)),
         }
     }

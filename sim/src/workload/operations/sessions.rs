@@ -149,7 +149,11 @@ impl Client {
         let is_unexposed = Condition::from(self.expects(is_exposed(user)) == Some(false));
         let session = session.needs(is_unexposed | has_no_role(user) | UNKNOWN);
         self.implies(!is_disabled(user) & meets_policy(user, is_mfa), "a session is opened");
-        let session = self.issue(session.lasts(if browser.stays { 29 * DAY_S } else { 8 * HOUR_S }));
+        let session = self.issue(match self.expects(is_edited("lifetimes")) {
+            _ if browser.stays => session.lasts(29 * DAY_S),
+            Some(false) => session.lasts(8 * HOUR_S),
+            _ => session.lasts_between(HOUR_S..29 * DAY_S),
+        });
         let opened = self.snapshot().ask(OpenSession { cookie: cookie.to_owned().into() });
         if opened.is_ok_and(|session| session.authenticated.seconds().abs_diff(self.now().wall.seconds()) < MINUTE_S)
         {

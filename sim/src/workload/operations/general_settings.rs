@@ -1,0 +1,54 @@
+//! Administrators restrict profile changes, and set lifetimes and the audit log's retention.
+
+use symbolon_core::state::{TokenGrant, TokenRole};
+
+use super::admin::Admin;
+use super::*;
+
+pub(super) const OPERATIONS: &[Operation] = &[
+    operation("restrict-addresses", 1, "CALLER forbids or allows changes of email addresses", |cx| {
+        Box::pin(restrict_addresses(cx))
+    })
+    .after(&["change-address"]),
+    operation("set-lifetime", 1, "CALLER changes the lifetime of sessions", |cx| Box::pin(set_lifetime(cx))),
+    operation("shorten-retention", 1, "a token with the settings grant shortens the audit log's retention", |cx| {
+        Box::pin(shorten_retention(cx))
+    }),
+];
+
+pub(super) fn forbids_address_changes() -> Condition {
+    Condition::Fact("changing one's own email address is forbidden".to_owned())
+}
+
+/// A node that has not met an older member yet would accept a restriction, and then exclude that member.
+fn require_current_members(cx: &Client) -> Outcome {
+    if cx.has_older_member() { Err(Stop::Skipped("a member runs an older release".into())) } else { Ok(()) }
+}
+
+async fn restrict_addresses(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let (admin, forbids) = (cx.admin().await?, cx.toggled(forbids_address_changes()));
+    let save = sections::patch(&admin, "accounts", json!({ "allow_email_change": forbids.then_some(false) }));
+    admin.request().sets(forbids_address_changes(), forbids).send(save).await
+}
+
+/// The shortest and the longest lifetime alternate, so that revocations meet sessions from another setting.
+async fn set_lifetime(cx: &Client) -> Outcome {
+    require_current_members(cx)?;
+    let (admin, lifetime_s) = (cx.admin().await?, cx.one_of(&[HOUR_S, 29 * DAY_S]));
+    let save = sections::patch(&admin, "lifetimes", json!({ "session_minutes": lifetime_s / MINUTE_S }));
+    admin.request().sets(is_edited("lifetimes"), true).send(save).await?;
+    // Another change may have arrived in the meantime.
+    let shown = sections::read(&cx.snapshot().view, "lifetimes").and_then(|it| it["session_minutes"].as_u64());
+    let session = cx.assume_session(ROOT)?.session;
+    let minutes = session.expires.distance(session.began).as_secs() / MINUTE_S;
+    verify(shown.is_none_or(|shown| shown == minutes), "a new session does not have the cluster's lifetime")
+}
+
+async fn shorten_retention(cx: &Client) -> Outcome {
+    let operator = Admin { cx, credential: None };
+    let token = api_tokens::create_with(&operator, ROOT, TokenRole::Admin, &[TokenGrant::Settings]).await?;
+    let admin = Admin { cx, credential: Some(token) };
+    let save = sections::patch(&admin, "audit", json!({ "retention_days": 30 }));
+    tolerate(admin.request().privileged_if(true.into()).send(save).await)
+}
