@@ -67,7 +67,7 @@ fn apply_restores_a_restriction_and_keeps_a_stricter_default() {
     let directory = solo.dir.path().join("files");
     fs::create_dir(&directory).unwrap();
     let apply = |text: &str| {
-        fs::write(directory.join("main.toml"), format!("[group.staff]\n{text}")).unwrap();
+        fs::write(directory.join("main.toml"), format!("name = \"main\"\n[groups.staff]\n{text}")).unwrap();
         solo.tells(&["apply", directory.to_str().unwrap(), "--yes", "--delete"], "");
         let value = |section: &str, key: &str| -> Value {
             solo.tells(&["settings", "show", section], "")["values"][key].take()
