@@ -29,7 +29,10 @@ fn patch(cluster: &Cluster, place: usize, name: &str, values: Value) -> SaveSett
             .values
             .insert(key.clone(), value.as_u64().map_or(SettingValue::Flag(*value == true), SettingValue::Number));
     }
-    SaveSettings { updates: vec![SectionUpdate { section, settings, logo: None, based_on }], same_users: false }
+    SaveSettings {
+        updates: vec![SectionUpdate { section, settings, logo: None, dark_logo: None, based_on }],
+        same_users: false,
+    }
 }
 
 fn set(cluster: &mut Cluster, place: usize, name: &str, values: Value) {
