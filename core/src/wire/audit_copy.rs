@@ -40,8 +40,10 @@ pub fn stored_form(at_ms: i64, line: &[u8], own: NodeId) -> Option<(AuditKey, Ve
     let header = serde_json::from_slice::<Header<'_>>(line).ok()?;
     let (key, origin) = (AuditKey::of(at_ms, line)?, header.origin?);
     // Older releases recognize a peer's change by these fields.
-    let suffix = format!(r#","node":"{origin}","written_ms":{at_ms}}}"#);
-    let is_copy = header.node.is_some() || header.written_ms.is_some();
+    let (node, is_copy) = (format!(r#","node":"{origin}"}}"#), header.node.is_some());
+    // The entry for a restore already has `written_ms`: the time of the backup.
+    let is_dated = if is_copy { line.ends_with(node.as_bytes()) } else { header.written_ms.is_some() };
+    let suffix = if is_dated { node } else { format!(r#","node":"{origin}","written_ms":{at_ms}}}"#) };
     let fields = line.strip_suffix(if is_copy { suffix.as_bytes() } else { b"}" })?;
     let end = if origin == own.to_string() { "}" } else { &suffix };
     (at_ms >= 0 && fields.len() < MAX_ENTRY_BYTES).then(|| (key, [fields, end.as_bytes()].concat()))
