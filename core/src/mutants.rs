@@ -124,6 +124,7 @@ pub enum Mutant {
     ReplayWindowOffByOne,
     PacketInClear,
     SecretInRow,
+    AuditOmitsUsers,
     TrailForgotten,
     AuditEntryNotSent,
     LostAuditLogNotRepaired,

@@ -18,6 +18,7 @@ mod admin_repeats;
 mod app_index;
 mod app_protocols;
 mod apply;
+mod audit_entries;
 mod audit_replication;
 mod crdt_campaign;
 mod crdt_expiring;

@@ -132,6 +132,7 @@ pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permissio
             &[Permission::Granted(TokenGrant::Nodes)]
         }
         Change::AcceptDatabase | Change::Resume(_) => &[Permission::Never],
+        Change::Audit => &[],
         Change::Void { .. }
         | Change::Enter { .. }
         | Change::CutOff(_)
@@ -184,6 +185,13 @@ where
             }
             Outcome::Work(_) | Outcome::Missing(..) => authorize(&principal, on, &[]),
         };
+        // A link changes no state, but must not leave the node without its entry. It requires a wrapping key.
+        if let Outcome::Done { answer: Ok(_), changes } = &mut outcome
+            && self.1.answer_permission(on.state).is_some()
+            && on.state.wrapping.sealing().is_some()
+        {
+            changes.push(Change::Audit);
+        }
         verdict.map_or_else(|refusal| Outcome::answer(Err(refusal)), |()| outcome)
     }
 }

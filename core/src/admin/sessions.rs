@@ -1,10 +1,10 @@
 //! Ending sessions: one by its id, one of a user's list, or all that a user has.
 
-use crate::ask::{self, Change, Context, Decided, Decision, Outcome, Refusal, Revocation, Stop};
+use crate::ask::{self, Change, Context, Decided, Decision, Details, Outcome, Refusal, Revocation, Stop};
 use crate::login::sign_out::{sign_out, sign_out_expiry};
 use crate::oauth::TakeBack;
 use crate::state::text::check_name;
-use crate::state::{DataKey, EntryId, Profile, WriteKind};
+use crate::state::{DataKey, EntryId, Profile, View, WriteKind};
 use crate::time::Wall;
 
 /// Ends one session.
@@ -42,6 +42,16 @@ impl Decision for EndSession {
     type Fault = Refusal;
 
     const NAME: &'static str = "end_session";
+
+    /// Identifies a session that is revoked by its ID. A user who signs out presents its cookie instead.
+    fn details(&self, before: &View) -> Details {
+        let mut details = Details::new();
+        if self.expires.is_none() {
+            details.insert("session".to_owned(), format!("{:032x}", u128::from_be_bytes(self.sid)).into());
+            details.extend(before.session_owner(self.sid).map(|user| ("user".to_owned(), user.into())));
+        }
+        details
+    }
 
     fn write_kind(&self) -> WriteKind {
         WriteKind::Restriction

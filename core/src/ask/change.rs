@@ -55,6 +55,8 @@ pub enum Change {
     /// Stop waiting for unreachable peers. A node that was restored with its list of members still waits for the given
     /// peer.
     Resume(Option<NodeId>),
+    /// Write an audit entry although no state changes, because the answer itself grants access.
+    Audit,
     /// Pin this peer, and exchange frames with it from now on.
     Pin(Arc<PinnedPeer>),
     /// Sign a statement about a member of the cluster in this node's name, with the invitation through which the member came.
@@ -81,6 +83,7 @@ impl Change {
             | Change::ReplaceWrappingKeys
             | Change::AcceptDatabase
             | Change::Resume(_)
+            | Change::Audit
             | Change::Pin(_)
             | Change::Say(..)
             | Change::Tell(_)
@@ -178,6 +181,7 @@ impl std::fmt::Debug for Change {
             Change::ReplaceWrappingKeys => f.write_str("ReplaceWrappingKeys"),
             Change::AcceptDatabase => f.write_str("AcceptDatabase"),
             Change::Resume(peer) => write!(f, "Resume({peer:?})"),
+            Change::Audit => f.write_str("Audit"),
             Change::Pin(peer) => write!(f, "Pin({})", peer.node),
             Change::Say(word, node, _) => write!(f, "Say({word:?}, {node})"),
             Change::Tell(statement) => write!(f, "Tell({:?}, {})", statement.word, statement.subject()),

@@ -87,6 +87,14 @@ pub enum Actor {
 }
 
 impl Actor {
+    /// The network address of an anonymous caller.
+    pub fn address(&self) -> Option<&str> {
+        match self {
+            Actor::Anonymous(address) if !address.is_empty() => Some(address),
+            _ => None,
+        }
+    }
+
     /// The user who is responsible for a request: the signed-in user, or the owner of the API token.
     pub fn user(&self) -> Option<&str> {
         match self {
@@ -216,6 +224,11 @@ pub trait AnyQuestion: Send + Sync {
     /// [`Question::write_kind`].
     fn write_kind(&self) -> WriteKind {
         WriteKind::Ordinary
+    }
+
+    /// The IP address from which an authenticated caller sent the request, for the audit log.
+    fn client_address(&self) -> Option<String> {
+        None
     }
 
     /// [`Question::decide`].

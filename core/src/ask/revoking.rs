@@ -46,6 +46,7 @@ pub fn is_revocation(changes: &[Change], before: &View) -> bool {
         Change::Say(kind, ..) => *kind == StatementKind::Remove,
         Change::AddWrappingKey(_)
         | Change::Pin(_)
+        | Change::Audit
         | Change::Invite(_)
         | Change::Resume(_)
         | Change::RotateSigningKey => false,

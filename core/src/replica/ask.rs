@@ -4,19 +4,17 @@
 
 use std::time::Duration;
 
+use super::audit::AuditDraft;
 use super::parts::{Basis, Held, Next, PullResult};
-use super::trail::{UserSync, name_of};
 use super::{CallId, Effect, Fact, Replica};
 use crate::ask::{
-    Actor, AnyAnswer, AnyQuestion, Change, Context, Details, Holders, Known, Outcome, Unavailable, Work, Worked,
-    WriteConcern,
+    Actor, AnyAnswer, AnyQuestion, Change, Context, Holders, Known, Outcome, Unavailable, Work, Worked, WriteConcern,
 };
 use crate::config::{CLAIM_TIMEOUT, CUTOFF_TTL, MAX_REDEEMED, MAX_VOIDED};
 use crate::login::CredentialNotice;
 use crate::login::exposure::{Channel, end_acceptances};
 use crate::mutants::{self, Mutant};
 use crate::state::{Activity, FIRST_FACTOR_AUTHOR, LookupQuorum, MissingData, View, WriteKind};
-use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
 
 /// How often one question may be put off, for peers and for slow work together.
 const MAX_DELAYS: usize = 8;
@@ -43,20 +41,6 @@ pub(super) struct OpenQuestion {
     delays: usize,
 }
 
-/// The things that a question's changes affect, as the audit trail records them.
-struct Touched {
-    /// The action in the audit trail.
-    action: &'static str,
-    /// The subject in the audit trail.
-    subject: String,
-    /// Members of collections.
-    entries: Vec<String>,
-    /// Whether the first affected item did not exist before.
-    is_new: bool,
-    /// The details of the changes that the question gives for the audit trail.
-    details: Details,
-}
-
 impl Replica {
     pub(super) fn ask(
         &mut self,
@@ -74,7 +58,7 @@ impl Replica {
     /// Checks that this node may make these changes now.
     fn may_make(&self, asked: &OpenQuestion, changes: &[Change]) -> Result<(), Unavailable> {
         let has_timestamp = |change: &Change| {
-            !matches!(change, Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Resume(_))
+            !matches!(change, Change::Pin(_) | Change::Say(..) | Change::Tell(_) | Change::Resume(_) | Change::Audit)
         };
         let kind = match changes.iter().any(has_timestamp) {
             true => asked.question.write_kind().min(WriteKind::Restriction),
@@ -192,11 +176,11 @@ impl Replica {
         if let Err(why) = self.may_make(&asked, &changes) {
             return self.answer(call, Err(why), Default::default());
         }
-        let (mut basis, touched) = (Basis::default(), self.touched_by(&asked, &changes));
+        let (mut basis, draft) = (Basis::default(), self.draft_audit(&asked, &changes));
         let notices = CredentialNotice::all_for(&changes, self.journal.head());
         changes.into_iter().for_each(|change| self.change(change, &mut basis));
         self.notify(notices);
-        self.account_for(&asked, &basis, touched);
+        self.account_for(&asked, &basis, draft);
         let answer = Next::Decide(Box::new(asked));
         self.journal.hold(Held::Answer { call, answer, concern: Some(BY_MOST), basis });
     }
@@ -218,7 +202,7 @@ impl Replica {
         let ends_grant = changes.iter().any(Change::ends_grant);
         let concern = asked.concern.or(ends_grant.then_some(IN_REACH));
         let mut basis = Basis::default();
-        let touched = self.touched_by(asked, &changes);
+        let draft = self.draft_audit(asked, &changes);
         // Spending a single-use factor is part of a sign-in, which has its own audit entry.
         let is_audited = !changes.iter().all(Change::spends_factor);
         let notices = CredentialNotice::all_for(&changes, self.journal.head());
@@ -230,7 +214,7 @@ impl Replica {
             self.record_imports(); // The request may have created a user whom the users file also names.
         }
         if is_audited {
-            self.account_for(asked, &basis, touched);
+            self.account_for(asked, &basis, draft);
         }
         let is_hasty = mutants::on(Mutant::ReadsDoNotWait) && !basis.changed();
         let held = Held::Answer { call, answer: Next::Answer(answer), concern, basis };
@@ -238,34 +222,15 @@ impl Replica {
     }
 
     /// Adds a line to the audit trail for what a caller changed, and reports the change once it is durable.
-    fn account_for(&mut self, asked: &OpenQuestion, basis: &Basis, touched: Touched) {
+    fn account_for(&mut self, asked: &OpenQuestion, basis: &Basis, draft: AuditDraft) {
         if !basis.changed() {
             return;
         }
-        let Touched { action: request, subject, entries, is_new, details } = touched;
-        let (actor, action) = (asked.actor.to_string(), request.into());
+        let (request, subject) = (draft.action, draft.entry.subject.clone());
         if !mutants::on(Mutant::TrailForgotten) {
-            let subject = subject.clone();
-            let line = AuditEntry { actor, action, subject, entries, new: is_new, details, ..AuditEntry::default() };
-            self.journal.trail(&line, self.clock.wall());
+            self.commit_audit(draft, basis.cells);
         }
         self.journal.hold(Held::Note(Fact::Changed { actor: asked.actor.clone(), request, subject }));
-    }
-
-    /// What the changes of this question are about to touch.
-    fn touched_by(&self, asked: &OpenQuestion, changes: &[Change]) -> Touched {
-        let before = self.journal.head();
-        let details = asked.question.details(before);
-        let mut touched = changes.iter().filter_map(Change::cell).peekable();
-        let is_new = touched.peek().is_some_and(|first| before.value(first.collection, &first.id).is_none());
-        let entries = touched.take(MAX_ENTRIES).map(name_of).collect();
-        let (action, subject) = (asked.question.name(), asked.question.subject());
-        match UserSync::of(action, changes, before) {
-            Some(UserSync { action, user, is_new, details }) => {
-                Touched { action, subject: user.unwrap_or(subject), entries, is_new, details }
-            }
-            None => Touched { action, subject, entries, is_new, details },
-        }
     }
 
     /// Makes one change, and notes what it touched.
@@ -310,6 +275,7 @@ impl Replica {
                 self.stop_waiting_for_peers(peer);
                 basis.local = true;
             }
+            Change::Audit => basis.local = true,
             Change::Pin(peer) => {
                 self.gossip.meet(peer.node, &peer.address, self.clock.tick());
                 self.journal.put_pinned(peer);

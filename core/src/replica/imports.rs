@@ -31,7 +31,10 @@ impl Replica {
     pub(super) fn import_users_file(&mut self) {
         let view = self.journal.head();
         let users = view.config.users.iter().filter(|user| self.is_importable(user));
-        for change in import_users(view, users, self.clock.wall()) {
+        let changes = import_users(view, users, self.clock.wall());
+        let adds_users = changes.iter().filter_map(Change::cell).any(|cell| cell.collection == Sub::COLLECTION);
+        let draft = adds_users.then(|| self.draft_operator_audit("import_users_file", &changes));
+        for change in changes {
             let (cell, value) = match change {
                 Change::Put(cell, value) => (cell, value),
                 Change::Remove(cell) => {
@@ -50,6 +53,9 @@ impl Replica {
                     self.journal.write(cell, value, Hlc::LOWEST);
                 }
             }
+        }
+        if let Some(draft) = draft {
+            self.commit_audit(draft, true);
         }
         self.record_imports();
     }

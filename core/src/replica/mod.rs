@@ -5,6 +5,7 @@
 
 mod arbiter;
 mod ask;
+mod audit;
 mod boot;
 mod catch_up;
 mod clock_repair;

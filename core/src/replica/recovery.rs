@@ -3,12 +3,11 @@
 
 use super::parts::{Held, RestoredKeys};
 use super::{Fact, Replica};
-use crate::ask::{Actor, Revocation};
+use crate::ask::{Change, Revocation};
 use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
 use crate::state::{Capability, CellId, Subject, Unconfirmed, status};
 use crate::time::Wall;
-use crate::wire::audit::AuditEntry;
 
 impl Replica {
     /// Handles the mark at boot. `put_back` is the time of the backup, on the first boot after a restore.
@@ -42,10 +41,9 @@ impl Replica {
         } else if is_alone {
             self.revoke(Revocation::Everything, latest);
         }
-        let actor = Actor::Operator.to_string();
-        let line =
-            AuditEntry { actor, action: "restore_backup".into(), written_ms: Some(made.0), ..AuditEntry::default() };
-        self.journal.trail(&line, self.clock.wall());
+        let mut draft = self.draft_operator_audit("restore_backup", &[Change::Audit]);
+        draft.entry.written_ms = Some(made.0);
+        self.commit_audit(draft, false);
         self.journal.hold(Held::Note(Fact::PutBack { made, is_alone }));
     }
 

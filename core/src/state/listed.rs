@@ -252,6 +252,14 @@ impl View {
         )
     }
 
+    /// The user for whom a session is listed. This reads the lists of all users.
+    pub(crate) fn session_owner(&self, sid: [u8; 16]) -> Option<&str> {
+        let has_session = |list: &EntryValue| lines_of(list).filter_map(ListLine::read).any(|line| line.name == sid);
+        let mut lists = self.entries.range(list_of(Sub([0; 16]))..=list_of(Sub([u8::MAX; 16])));
+        let (list, _) = lists.find(|&(id, _)| self.entries.get(id).is_some_and(has_session))?;
+        self.all::<Sub>("").find(|(_, sub)| sub.0 == list.id).map(|(user, _)| &**user)
+    }
+
     /// Whether a user is signed in in some browser, according to [`View::sessions_of`].
     pub fn is_signed_in(&self, user: &str, now: Wall) -> bool {
         let list = self.get::<Sub>(user).and_then(|sub| self.entries.get(&list_of(*sub)));

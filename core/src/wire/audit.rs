@@ -64,6 +64,49 @@ pub struct AuditEntry {
     /// The original and current names of those users.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<String>,
+    /// The old and new values of the fields that changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<FieldChange>,
+    /// The entry's position, from 1, if its change has several entries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<usize>,
+    /// The number of entries of that change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parts: Option<usize>,
+}
+
+/// The old and new value of one field.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FieldChange {
+    /// The object, such as `users/eva`.
+    pub object: String,
+    /// The field, such as `email`.
+    pub field: String,
+    /// The former value: `null` if there was none, or [`REDACTED`].
+    pub old: Value,
+    /// The new value, in the same form.
+    pub new: Value,
+}
+
+/// Replaces secrets, hashes, keys and images in a [`FieldChange`].
+pub const REDACTED: &str = "[redacted]";
+
+/// The length to which [`shorten`] cuts a text, as JSON.
+const MAX_TEXT_BYTES: usize = 1024;
+
+/// Truncates a text that could make an entry too large.
+pub fn shorten(mut text: String) -> String {
+    let mut bytes = 0;
+    let end = text.find(|char: char| {
+        bytes += if char.is_control() { 6 } else { char.len_utf8() + usize::from(matches!(char, '"' | '\\')) };
+        bytes > MAX_TEXT_BYTES
+    });
+    if let Some(end) = end {
+        text.truncate(end);
+        text.push('…');
+    }
+    text
 }
 
 impl AuditEntry {

@@ -6,6 +6,7 @@
 
 pub mod audit;
 pub mod audit_copy;
+mod audit_users;
 mod cell;
 pub mod claim;
 pub mod former;

@@ -35,6 +35,8 @@ pub struct Journal {
     crypto: Crypto,
     keys: IdentityKeys,
     cluster: [u8; 16],
+    /// The number of audit entry IDs that this incarnation has issued.
+    audit_ids: u64,
     /// Everything, with what is pending.
     head: View,
     /// What the disk holds.
@@ -123,6 +125,7 @@ impl Journal {
             crypto,
             keys,
             cluster,
+            audit_ids: 0,
             durable: Arc::new(head.clone()),
             head,
             number: 0,
@@ -165,6 +168,14 @@ impl Journal {
     /// Who writes here.
     pub fn replica_id(&self) -> ReplicaId {
         ReplicaId { node: self.head.identity.node, incarnation: self.head.identity.incarnation }
+    }
+
+    /// A unique ID for a replicated audit entry. The time distinguishes copies of one virtual machine.
+    pub fn new_audit_id(&mut self, at: Wall) -> String {
+        let ReplicaId { node, incarnation } = self.replica_id();
+        self.audit_ids += 1;
+        let numbers = [incarnation.0, self.audit_ids, at.0].map(u64::to_be_bytes);
+        blake3::Hasher::new().update(&node.0).update(numbers.as_flattened()).finalize().to_hex()[..32].to_owned()
     }
 
     /// The time of the node's last activity, according to the last write.

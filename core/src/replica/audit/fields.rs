@@ -1,0 +1,197 @@
+//! Declares what the audit log records of each collection. A value that is not listed here as public is redacted.
+
+use serde_json::{Value as Json, json};
+
+use super::values::Fields;
+use crate::state::{
+    Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
+    Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, Consent, Credential, EmailChange,
+    Enrolments, Exposure, FactorResets, FormerSubjects, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret,
+    InvitationUse, Kind, McpServerMark, Member, Membership, Namespace, ObjectKind, Origin, Ownership, Passkey,
+    PasskeyHandle, Profile, RecoveryCodes, RoleGroups, SamlCertificate, Scope, SettingValue, SharedSecrets, SiteLogo,
+    StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, Value, View, status,
+};
+
+/// The fields for the current name of a user and of a group.
+pub(super) const NAMES: [&str; 2] = ["username", "group_name"];
+
+/// Separates the parts of a cell's ID.
+const SEPARATOR: char = '\u{1f}';
+
+/// Indexes, revocation marks, and parts of credentials whose main cell changes with them.
+const INTERNAL: &[Collection] = &[
+    AliasOwner::COLLECTION,
+    AppOrigin::COLLECTION,
+    AppliedMark::COLLECTION,
+    Enrolments::COLLECTION,
+    Exposure::COLLECTION,
+    FactorResets::COLLECTION,
+    ImportMarker::COLLECTION,
+    ImportedPassword::COLLECTION,
+    ImportedSecret::COLLECTION,
+    InvitationUse::COLLECTION,
+    McpServerMark::COLLECTION,
+    Origin::COLLECTION,
+    PasskeyHandle::COLLECTION,
+    SharedSecrets::COLLECTION,
+    SubjectOwner::COLLECTION,
+    SubjectSalt::COLLECTION,
+    TotpKey::COLLECTION,
+    status::APP_PASSWORDS,
+    status::CLIENTS,
+];
+
+/// The original name of the user to whom a cell belongs.
+pub(super) fn user_of<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a str> {
+    let (id, value) = (&*cell.id, || view.value(cell.collection, &cell.id));
+    let first_part = id.split(SEPARATOR).next()?;
+    Some(match cell.collection {
+        Profile::COLLECTION | status::USERS => id,
+        Membership::COLLECTION | Consent::COLLECTION | AppPassword::COLLECTION => first_part,
+        // These also have cells for former names and for the mail settings.
+        Exposure::COLLECTION | status::APP_PASSWORDS => view.get::<Sub>(first_part).map(|_| first_part)?,
+        Alias::COLLECTION => Namespace::Users.parse(id)?.0,
+        Ownership::COLLECTION => Ownership::parse(id).filter(|(kind, ..)| *kind == ObjectKind::User)?.1,
+        Passkey::COLLECTION => value()?.read::<Passkey>()?.owner.as_str(),
+        AppDenial::COLLECTION => value()?.read::<AppDenial>()?.user.as_str(),
+        UpstreamIdentity::COLLECTION => value()?.read::<UpstreamIdentity>()?.user.as_str(),
+        ApiToken::COLLECTION | status::API_TOKENS => view.get::<ApiToken>(id)?.owner.user.as_str(),
+        other => matches!(Kind::of(other)?.guard, Guard::Account).then_some(id)?,
+    })
+}
+
+/// The fields of a cell in this state. `None` if it has none.
+pub(super) fn describe(view: &View, cell: &CellId) -> Option<Fields> {
+    let id = &*cell.id;
+    let flag = |object, name| Fields::of(object, id).public(name, json!(view.is_denied(cell.collection, id)));
+    // These have a value even without a cell, or take it from several concurrent ones.
+    Some(match cell.collection {
+        internal if INTERNAL.contains(&internal) => return None,
+        status::USERS => view.user(id).map(|_| flag(Profile::NAME, "disabled"))?,
+        status::API_TOKENS => view.get::<ApiToken>(id).map(|_| flag(ApiToken::NAME, "revoked"))?,
+        status::INVITATIONS => flag(UserInvitation::NAME, "revoked"),
+        status::KEYS => flag("signing_keys", "revoked"),
+        status::SAML_CERTIFICATES => flag(SamlCertificate::NAME, "compromised"),
+        ClusterPolicies::COLLECTION => Fields::of(ClusterPolicies::NAME, "").all(json!(view.cluster_policies())),
+        RoleGroups::COLLECTION => Fields::of(RoleGroups::NAME, "")
+            .all(json!({ "admin_group": view.admin_group(), "helper_group": view.helper_group() })),
+        Profile::COLLECTION => Fields::of(Profile::NAME, id).all(json!(view.user(id)?.profile)),
+        Sub::COLLECTION => Fields::of(Profile::NAME, id).public("sub", json!(view.get::<Sub>(id)?.to_string())),
+        Alias::COLLECTION => current_name(view, id)?,
+        collection => {
+            let value = view.value(collection, id)?;
+            let listed =
+                of_user(view, cell, value).or_else(|| of_app(cell, value)).or_else(|| of_cluster(cell, value));
+            listed.unwrap_or_else(|| Fields::of(collection.name(), id).secret("value", value.raw()))
+        }
+    })
+}
+
+fn current_name(view: &View, alias: &str) -> Option<Fields> {
+    if let Some((key, _)) = Namespace::Users.parse(alias) {
+        return view.user(key).map(|_| Fields::of(Profile::NAME, key).public(NAMES[0], json!(view.user_name(key))));
+    }
+    let (key, _) = Namespace::Groups.parse(alias)?;
+    view.get::<Group>(key).map(|_| Fields::of(Group::NAME, key).public(NAMES[1], json!(view.group_name(key))))
+}
+
+fn of_user(view: &View, cell: &CellId, value: &Value) -> Option<Fields> {
+    let user = Fields::of(Profile::NAME, user_of(view, cell)?);
+    let second_part = cell.id.split_once(SEPARATOR).map(|(_, part)| part);
+    Some(match cell.collection {
+        Credential::COLLECTION if value.read::<Credential>()?.is_in_directory() => user,
+        Credential::COLLECTION => user.secret("password", value.raw()),
+        Authenticator::COLLECTION => user.secret("authenticator", value.raw()),
+        RecoveryCodes::COLLECTION => user.secret("recovery_codes", value.raw()),
+        Membership::COLLECTION => user.public("group", json!(second_part)),
+        Consent::COLLECTION => user.public("consent", json!(second_part)),
+        AppDenial::COLLECTION => user.public("blocked_app", json!(second_part)),
+        AppPassword::COLLECTION => user.public("app_password", json!(value.read::<AppPassword>()?.name)),
+        EmailChange::COLLECTION => user.public("pending_email", json!(value.read::<EmailChange>()?.address)),
+        // Passkeys and linked accounts have several cells. Only the one that lists them for their user is recorded.
+        Passkey::COLLECTION | UpstreamIdentity::COLLECTION if cell.id.find(SEPARATOR).is_none_or(|at| at == 0) => {
+            user
+        }
+        Passkey::COLLECTION => user.public("passkey", json!(value.read::<Passkey>()?.name)),
+        UpstreamIdentity::COLLECTION => {
+            let account = value.read::<UpstreamIdentity>()?;
+            user.public("linked_account", json!(format!("{} ({})", account.name, account.issuer).trim_start()))
+        }
+        FormerSubjects::COLLECTION => {
+            let former = value.read::<FormerSubjects>()?;
+            user.all(json!({ "former_sub": former.public, "former_subs": former.by_app }))
+        }
+        _ => return None,
+    })
+}
+
+fn of_app(cell: &CellId, value: &Value) -> Option<Fields> {
+    let app = Fields::of(Client::NAME, &cell.id);
+    Some(match cell.collection {
+        Client::COLLECTION => app.all(json!(value.read::<Client>()?)),
+        AppRule::COLLECTION => app.all(json!(value.read::<AppRule>()?)),
+        ClientSecret::COLLECTION => app.secret("client_secret", value.raw()),
+        AppLogo::COLLECTION => app.secret("logo", value.raw()),
+        AppCertificates::COLLECTION => {
+            let ids = value.read::<AppCertificates>()?;
+            app.all(json!({ "signing_certificate": ids.signing, "published_certificate": ids.published }))
+        }
+        _ => return None,
+    })
+}
+
+fn of_cluster(cell: &CellId, value: &Value) -> Option<Fields> {
+    let object = Fields::of(cell.collection.name(), &cell.id);
+    Some(match cell.collection {
+        // A group without fields would otherwise leave no trace in the entry of an import.
+        Group::COLLECTION => object.public("name", json!(&*cell.id)).all(json!(value.read::<Group>()?)),
+        ApiToken::COLLECTION => {
+            let ApiToken { name, role, grants, owner, expires, .. } = value.read::<ApiToken>()?;
+            let grants = Vec::from_iter(grants.iter().map(|grant| grant.name()));
+            let object =
+                object.all(json!({ "name": name, "role": role.name(), "grants": grants, "owner": owner.user }));
+            object.public("expires", json!(expires.seconds()))
+        }
+        UserInvitation::COLLECTION => {
+            let UserInvitation { description, groups, max_uses, expires, .. } = value.read::<UserInvitation>()?;
+            let groups = Vec::from_iter(groups.keys());
+            let object = object.all(json!({ "description": description, "groups": groups, "max_uses": max_uses }));
+            object.public("expires", json!(expires.seconds()))
+        }
+        SamlCertificate::COLLECTION => {
+            object.public("expires", json!(value.read::<SamlCertificate>()?.expires.seconds()))
+        }
+        StoredSection::COLLECTION => of_section(object, value.read()?),
+        SiteLogo::COLLECTION => Fields::of(StoredSection::NAME, &cell.id).secret("logo", value.raw()),
+        Ownership::COLLECTION => {
+            let (kind, key, configuration) = Ownership::parse(&cell.id)?;
+            Fields::of(collection_of(kind), key).public("managed_by", json!(configuration))
+        }
+        // The admin API returns the members of a plain collection in full.
+        other => object.all((Kind::of(other).filter(|kind| !kind.is_secret)?.plain?.render)(value)),
+    })
+}
+
+fn collection_of(kind: ObjectKind) -> &'static str {
+    match kind {
+        ObjectKind::Scope => Scope::NAME,
+        ObjectKind::Group => Group::NAME,
+        ObjectKind::Settings => StoredSection::NAME,
+        ObjectKind::User => Profile::NAME,
+        ObjectKind::App => Client::NAME,
+    }
+}
+
+fn of_section(object: Fields, section: &StoredSection) -> Fields {
+    if section.is_removed {
+        return object;
+    }
+    let values = section.settings.values.iter().map(|(key, value)| match value {
+        SettingValue::Text(text) => (key.clone(), json!(text)),
+        SettingValue::Flag(flag) => (key.clone(), json!(flag)),
+        SettingValue::Number(number) => (key.clone(), json!(number)),
+        SettingValue::List(items) => (key.clone(), json!(items)),
+    });
+    let object = object.all(Json::Object(values.collect()));
+    section.settings.secrets.iter().fold(object, |object, (key, secret)| object.secret(key, secret.as_bytes()))
+}

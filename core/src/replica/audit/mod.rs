@@ -1,0 +1,119 @@
+//! Builds the audit entries for this node's own changes. Their content is derived from the cells that a request writes,
+//! so a feature cannot omit it.
+
+mod fields;
+mod routine;
+mod split;
+mod values;
+
+use std::collections::BTreeSet;
+
+use self::split::Splitter;
+use super::Replica;
+use super::ask::OpenQuestion;
+use super::trail::{UserSync, name_of};
+use crate::ask::{Actor, Change};
+use crate::state::{Capability, CellId, EntryKind, SessionClients, View};
+use crate::time::Wall;
+use crate::wire::audit::{AuditEntry, MAX_ENTRIES};
+
+/// An audit entry whose changes are about to be made.
+pub(super) struct AuditDraft {
+    pub(super) action: &'static str,
+    pub(super) entry: AuditEntry,
+    cells: Vec<CellId>,
+    /// The state without the changes. `None` if the entry stays on this node.
+    before: Option<Box<View>>,
+    /// The earliest timestamp that the cells can get.
+    earliest: Wall,
+}
+
+impl Replica {
+    /// Begins the entry for a request.
+    pub(super) fn draft_audit(&self, asked: &OpenQuestion, changes: &[Change]) -> AuditDraft {
+        let (before, question) = (self.journal.head(), &asked.question);
+        let (mut action, mut cells) = (question.name(), changes.iter().filter_map(Change::cell).peekable());
+        let mut entry = AuditEntry {
+            actor: asked.actor.to_string(),
+            subject: question.subject(),
+            new: cells.peek().is_some_and(|first| before.value(first.collection, &first.id).is_none()),
+            entries: cells.take(MAX_ENTRIES).map(name_of).collect(),
+            details: question.details(before),
+            address: asked.actor.address().map(str::to_owned).or_else(|| question.client_address()),
+            ..AuditEntry::default()
+        };
+        if let Some(sync) = UserSync::of(action, changes, before) {
+            (action, entry.new, entry.details) = (sync.action, sync.is_new, sync.details);
+            entry.subject = sync.user.unwrap_or(entry.subject);
+        }
+        entry.action = action.into();
+        entry.identify_users(before, asked.actor.user());
+        if entry.users.is_empty()
+            && let Some(user) = changes.iter().find_map(session_user)
+        {
+            entry.add_user(before, &user);
+        }
+        self.draft(action, entry, changes)
+    }
+
+    /// Begins the entry for something that the operator causes without a request.
+    pub(super) fn draft_operator_audit(&self, action: &'static str, changes: &[Change]) -> AuditDraft {
+        let entry = AuditEntry { actor: Actor::Operator.to_string(), action: action.into(), ..AuditEntry::default() };
+        self.draft(action, entry, changes)
+    }
+
+    fn draft(&self, action: &'static str, entry: AuditEntry, changes: &[Change]) -> AuditDraft {
+        let (state, mut seen) = (self.journal.head(), BTreeSet::new());
+        let cells =
+            Vec::from_iter(changes.iter().filter_map(Change::cell).filter(|cell| seen.insert(*cell)).cloned());
+        let is_replicated = !changes.is_empty()
+            && !routine::is_routine(state, &entry, &cells)
+            && state.supports(Capability::AUDIT_LOG);
+        let (before, earliest) = (is_replicated.then(|| Box::new(state.clone())), self.clock.last().wall());
+        AuditDraft { action, entry, cells, before, earliest: earliest.max(self.clock.wall()) }
+    }
+
+    /// Completes an entry after its changes, and adds it to the same write.
+    pub(super) fn commit_audit(&mut self, draft: AuditDraft, wrote_cells: bool) {
+        let (AuditDraft { mut entry, cells, before, earliest, .. }, after) = (draft, self.journal.head());
+        let Some(before) = before else {
+            cells.iter().filter_map(|cell| fields::user_of(after, cell)).for_each(|user| entry.add_user(after, user));
+            return self.journal.trail(&entry, self.clock.wall());
+        };
+        let own = after.identity.node;
+        entry.origin = Some(own.to_string());
+        entry.origin_name = Some(after.identity.name.to_string());
+        let (mut splitter, mut previous) = (Splitter::new(entry, [&*before, after]), None);
+        for cell in &cells {
+            let users = Vec::from_iter([&*before, after].into_iter().filter_map(|view| fields::user_of(view, cell)));
+            for change in values::compare(fields::describe(&before, cell), fields::describe(after, cell)) {
+                // The current name is derived from all aliases, so each of their cells reports the same rename.
+                if !fields::NAMES.contains(&&*change.field)
+                    || previous.replace(change.clone()).as_ref() != Some(&change)
+                {
+                    splitter.add(&users, Some(change));
+                }
+            }
+            splitter.add(&users, None);
+        }
+        // Peers match their own lines about the cells by time. A very large change spans several milliseconds.
+        let now = self.clock.wall();
+        let (first, last) = if wrote_cells { (earliest, self.clock.last().wall()) } else { (now, now) };
+        let parts = splitter.finish();
+        for (remaining, mut part) in (0..parts.len() as u64).rev().zip(parts) {
+            let at = Wall(last.0.saturating_sub(remaining).max(first.0));
+            part.entry_id = Some(self.journal.new_audit_id(at));
+            self.journal.trail(&part, at);
+        }
+    }
+}
+
+/// The user of the session whose list of apps a change updates.
+fn session_user(change: &Change) -> Option<String> {
+    match change {
+        Change::Enter { entry, value, .. } if entry.kind == EntryKind::SESSION_CLIENTS => {
+            Some(SessionClients::read(value)?.user)
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,58 @@
+//! Lists the routine traffic, whose audit entries stay on their node. The entry of any other request is replicated.
+
+use crate::config::Registration;
+use crate::state::{
+    CellId, Collection, Consent, Exposure, ImportedPassword, ImportedSecret, Member, SubjectSalt, UpstreamIdentity,
+    View, status,
+};
+use crate::wire::audit::AuditEntry;
+
+/// The steps of sign-ins and token flows that can write.
+const ACTIONS: &[&str] = &[
+    "token",
+    "allow_app",
+    "answer_device",
+    "authorize",
+    "authorize_device",
+    "confirm_sign_in",
+    "forward_auth",
+    "forward_auth_callback",
+    "forward_auth_check",
+    "introspect",
+    "ldap_bind",
+    "list_session",
+    "password_login",
+    "push_request",
+    "renew_login",
+    "renew_session",
+    "revoke",
+    "second_factor",
+    "sign_out",
+    "sync_user",
+    "tell_apps",
+    "upgrade_password",
+    "upgrade_secret",
+    "userinfo",
+];
+
+/// What those steps write as a matter of course. A step that writes anything else, such as a membership from a
+/// directory, is not routine.
+const COLLECTIONS: &[Collection] = &[
+    Consent::COLLECTION,
+    Exposure::COLLECTION,
+    ImportedPassword::COLLECTION,
+    ImportedSecret::COLLECTION,
+    SubjectSalt::COLLECTION,
+    UpstreamIdentity::COLLECTION,
+    // A new consent can displace an old one.
+    status::APP_PASSWORDS,
+];
+
+pub(super) fn is_routine(state: &View, entry: &AuditEntry, cells: &[CellId]) -> bool {
+    match &*entry.action {
+        // Unlike a revocation, a sign-out names neither a user nor a session.
+        "end_session" => entry.subject.is_empty() && entry.details.is_empty(),
+        "register" | "manage_registration" => !matches!(state.config.registration, Registration::Token),
+        action => ACTIONS.contains(&action) && cells.iter().all(|cell| COLLECTIONS.contains(&cell.collection)),
+    }
+}

@@ -1,0 +1,99 @@
+//! Compares the fields of an object before and after a change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use serde_json::{Value as Json, json};
+
+use crate::wire::audit::{FieldChange, REDACTED, shorten};
+
+/// The largest value that is recorded in full, as JSON.
+const MAX_VALUE_BYTES: usize = 4 << 10;
+
+/// The fields that one cell contributes to an object.
+pub(super) struct Fields {
+    object: String,
+    values: BTreeMap<String, FieldValue>,
+}
+
+#[derive(PartialEq)]
+enum FieldValue {
+    Public(Json),
+    /// The hash only detects a change, and is never recorded.
+    Secret(blake3::Hash),
+}
+
+impl Fields {
+    pub(super) fn of(collection: &str, id: &str) -> Fields {
+        let object = if id.is_empty() { collection.to_owned() } else { format!("{collection}/{id}") };
+        Fields { object: object.replace(char::is_control, " in "), values: BTreeMap::new() }
+    }
+
+    /// Adds a field that readers of the audit log may see. The members of an object become separate fields.
+    pub(super) fn public(mut self, name: &str, value: Json) -> Fields {
+        match value {
+            Json::Null => self,
+            // Administrators can put keys and images into otherwise public objects.
+            value if name == "jwks" || value.as_str().is_some_and(|text| text.starts_with("data:")) => {
+                self.secret(name, value.to_string().as_bytes())
+            }
+            Json::Object(members) => members.into_iter().fold(self, |fields, (key, value)| {
+                fields.public(&if name.is_empty() { key } else { format!("{name}.{key}") }, value)
+            }),
+            value => {
+                self.values.insert(name.to_owned(), FieldValue::Public(value));
+                self
+            }
+        }
+    }
+
+    /// Adds all members of an object as public fields.
+    pub(super) fn all(self, object: Json) -> Fields {
+        self.public("", object)
+    }
+
+    /// Adds a field of which the audit log shows only that it changed.
+    pub(super) fn secret(mut self, name: &str, value: &[u8]) -> Fields {
+        self.values.insert(name.to_owned(), FieldValue::Secret(blake3::hash(value)));
+        self
+    }
+}
+
+/// The fields that differ.
+pub(super) fn compare(old: Option<Fields>, new: Option<Fields>) -> Vec<FieldChange> {
+    let Some(object) = new.as_ref().or(old.as_ref()).map(|fields| fields.object.clone()) else { return Vec::new() };
+    let [old, new] = [old, new].map(|fields| fields.map(|fields| fields.values).unwrap_or_default());
+    let names = BTreeSet::from_iter(old.keys().chain(new.keys()));
+    let change = |name: &String| {
+        let [old, new] = [&old, &new].map(|values| match values.get(name) {
+            None => Json::Null,
+            Some(FieldValue::Public(value)) => value.clone(),
+            Some(FieldValue::Secret(_)) => json!(REDACTED),
+        });
+        let [old, new] = without_common_items(old, new).map(bounded);
+        FieldChange { object: object.clone(), field: shorten(name.clone()), old, new }
+    };
+    names.into_iter().filter(|name| old.get(*name) != new.get(*name)).map(change).collect()
+}
+
+/// Reduces long lists to their differences, which truncation could hide.
+fn without_common_items(old: Json, new: Json) -> [Json; 2] {
+    let is_long = json_bytes(&old).max(json_bytes(&new)) > MAX_VALUE_BYTES;
+    match (old, new) {
+        (Json::Array(old), Json::Array(new)) if is_long => [(&old, &new), (&new, &old)]
+            .map(|(own, other)| own.iter().filter(|it| !other.contains(it)).cloned().chain([json!("…")]).collect()),
+        (old, new) => [old, new],
+    }
+}
+
+/// The value, or the beginning of its text if it is too large.
+pub(super) fn bounded(value: Json) -> Json {
+    match json_bytes(&value) > MAX_VALUE_BYTES {
+        true => shorten(value.as_str().map_or_else(|| value.to_string(), str::to_owned)).into(),
+        false => value,
+    }
+}
+
+pub(super) fn json_bytes(value: &impl Serialize) -> usize {
+    serde_json::to_vec(value).expect("an audit entry consists of text and numbers").len()
+}
