@@ -89,10 +89,10 @@ async fn the_audit_log_and_its_exports_select_and_show_local_days() {
         assert_eq!(lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()).count(), local.len());
     }
 
-    // The last column distinguishes the two entries at 02:30.
+    // The UTC column distinguishes the two entries at 02:30.
     report_zone(&mut alice, "Europe/Berlin", "");
     let csv = html(&alice.get("/ui/audit/export?who=bob&since=2025-10-26&until=2025-10-26").await.expect(200));
-    let utc: Vec<&str> = csv.lines().filter_map(|row| row.rsplit('"').nth(1)).collect();
+    let utc: Vec<&str> = csv.lines().filter_map(|row| row.split("\",\"").nth(8)).collect();
     assert_eq!(utc, ["time_utc", "2025-10-26T22:59:59Z", "2025-10-26T01:30:00Z", "2025-10-26T00:30:00Z"]);
 
     // The end date survives paging, and the link to today drops it.

@@ -481,6 +481,15 @@ texts! {
         session_key_added, administered(page), more_changes(count), more_refusals(count), saved(thing),
         removed(thing), person_added_to(person, groups), code_used(person)
     }
+    audit_changes: AuditChanges {
+        changed(field, old, new), set(field, new), removed(field, old), secret_set(field), secret_changed(field),
+        secret_removed(field), of(object, change), quoted(value), yes, no, none, show_more, more(count),
+        part(event, number, count), username, password, pending_email, authenticator, recovery_codes, passkey,
+        app_password, linked_account, client_secret, allowed_groups, managed_by, invitation_link(person),
+        reset_link(person), enrollment_link(person), settings_changed(section), settings_removed(section),
+        settings_not_changed(section), imported(source), csv_file, users_file, handed_over(node), node(name),
+        completed(action), not_completed(action)
+    }
     refusals: Refusals {
         signed_in(person), signed_in_by(person, provider), signed_out(person), session_ended(person), everything_ended, link_made(person),
         invitation_created, invitation_revoked(name), invitation_used(name), imported(source),

@@ -304,7 +304,7 @@ async fn list(console: Console, RawQuery(query): RawQuery, headers: HeaderMap) -
     let frame = console.frame(Here::Audit, "");
     let teller = Teller { view: &view, text: &app.text, root: &frame.root };
     let mut days: Vec<Day> = Vec::new();
-    for line in told.iter().map(|line| teller.tell(line)) {
+    for line in told.iter().map(|line| teller.tell_about(line, &sought.subject)) {
         let local = zone.local(line.at);
         let date = iso_date(local);
         match days.last_mut() {

@@ -103,7 +103,8 @@ impl Export {
         let text = &self.console.app.text.trail;
         let time = format!("{} ({})", text.time().plain(), self.zone.name());
         let names = [text.who(), text.what(), text.refused(), text.place()].map(|name| name.plain());
-        let fields = ["actor", "action", "subject", "time_utc"].map(str::to_owned);
+        let fields =
+            ["actor", "action", "subject", "time_utc", "address", "changes", "users", "entry_id"].map(str::to_owned);
         match self.format {
             Format::Csv => MARK.to_owned() + &self.cells([time].into_iter().chain(names).chain(fields)),
             Format::JsonLines => String::new(),
@@ -115,14 +116,19 @@ impl Export {
             return format!("{line}\n");
         }
         let (view, app) = (self.console.view(), &self.console.app);
-        let told = Teller { view: &view, text: &app.text, root: "" }.tell(line);
+        let told = Teller { view: &view, text: &app.text, root: "" }.tell_in_full(line);
         let local = self.zone.local(told.at);
         let time = format!("{} {}", iso_date(local), time_of_day(local));
         // Local times are ambiguous in the hour that repeats when daylight saving time ends.
         let utc = format!("{}T{}Z", iso_date(told.at), time_of_day(told.at));
         let why = told.refused.map(|why| why.words.plain()).unwrap_or_default();
-        let raw = ["actor", "action", "subject"].map(|name| line[name].as_str().unwrap_or_default().to_owned());
-        self.cells([time, told.who, told.what.plain(), why, told.place].into_iter().chain(raw).chain([utc]))
+        let field = |name: &str| line[name].as_str().unwrap_or_default().to_owned();
+        let changes = Vec::from_iter(told.changes.iter().map(|change| change.plain())).join(" · ");
+        let users =
+            Vec::from_iter(line["users"].as_array().into_iter().flatten().filter_map(Value::as_str)).join(", ");
+        let (raw, more) =
+            (["actor", "action", "subject"].map(field), [utc, field("address"), changes, users, field("entry_id")]);
+        self.cells([time, told.who, told.what.plain(), why, told.place].into_iter().chain(raw).chain(more))
     }
 
     /// The closing note that lines are missing from the export, if any are.

@@ -1,6 +1,7 @@
 //! The wording of audit lines about apps: the action, and the settings that changed.
 
 use serde_json::Value;
+use symbolon_core::state::Client;
 
 use super::{Deed, Teller};
 use crate::http::console::apps::field_texts;
@@ -15,6 +16,7 @@ impl Teller<'_> {
         let (done, not) = (&self.text.actions, &self.text.refusals);
         let app = &match app_of(deed) {
             "" => self.text.trail.some_app(),
+            id if self.view.get::<Client>(id).is_none() => Words::of(former_name(deed).unwrap_or(id)),
             id => self.thing(&format!("clients/{id}")),
         };
         Some(match deed.action {
@@ -28,7 +30,7 @@ impl Teller<'_> {
             }
             "rotate_secret" => [done.new_secret(app), not.new_secret(app)],
             "authorize" if deed.actor.starts_with("user ") => {
-                [done.app_opened(app), not.turned_away(self.person(deed, ""), app)]
+                [done.app_entered(self.person(deed, ""), app), not.turned_away(self.person(deed, ""), app)]
             }
             "forward_auth" => [done.app_entered(self.person(deed, ""), app), not.app_opened(app)],
             "ldap_bind" => [done.ldap_bind(self.person(deed, ""), app), not.ldap_bind(app)],
@@ -82,7 +84,7 @@ impl Teller<'_> {
     }
 
     /// The label that an app's page uses for a setting.
-    fn field(&self, name: &str) -> Words<'static> {
+    pub(super) fn field(&self, name: &str) -> Words<'static> {
         let (page, new) = (&self.text.one_app, &self.text.new_app);
         let label = match name {
             "client_name" => new.name(),
@@ -96,6 +98,16 @@ impl Teller<'_> {
             other => field_texts(self.text, other).map_or_else(|| Words::of(other), |(label, _)| label),
         };
         label.into_owned()
+    }
+}
+
+/// The name of a deleted app, if the entry has it.
+fn former_name<'a>(deed: &Deed<'a>) -> Option<&'a str> {
+    match deed.changes.as_array().into_iter().flatten().find(|change| change["field"] == "client_name") {
+        Some(change) => change["new"].as_str().or(change["old"].as_str()),
+        None => {
+            Some(deed.subject).filter(|name| !name.is_empty() && matches!(deed.action, "create_client" | "register"))
+        }
     }
 }
 

@@ -9,7 +9,12 @@ impl Teller<'_> {
             return None;
         }
         let count = |key: &str| deed.details[key].as_array().map_or(0, Vec::len).to_string();
-        let done = self.text.actions.imported(deed.subject, count("users"), count("groups"), count("apps"));
-        Some([done, self.text.refusals.imported(deed.subject)])
+        let text = &self.text.audit_changes;
+        let source = &if deed.subject == "csv" { text.csv_file() } else { Words::of(deed.subject) };
+        let done = match ["users", "groups", "apps"].iter().any(|key| deed.details[*key].is_array()) {
+            true => self.text.actions.imported(source, count("users"), count("groups"), count("apps")),
+            false => text.imported(source),
+        };
+        Some([done, self.text.refusals.imported(source)])
     }
 }

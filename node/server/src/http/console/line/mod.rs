@@ -4,6 +4,7 @@
 mod api_tokens;
 mod app_passwords;
 mod apps;
+mod changes;
 mod import;
 mod names;
 mod saml;
@@ -30,6 +31,8 @@ pub(super) struct AuditRow {
     /// The actor's network address, if the audit trail has it.
     pub(super) from: Option<String>,
     pub(super) what: Words<'static>,
+    /// The old and new values. [`Teller::tell`] leaves them out.
+    pub(super) changes: Vec<Words<'static>>,
     /// Why it was refused.
     pub(super) refused: Option<Refusal>,
     /// The page that explains a refusal, and offers to mend it.
@@ -65,6 +68,8 @@ struct Deed<'a> {
     place: &'a str,
     /// The named details that the audit line has beside its subject.
     details: &'a Value,
+    /// The old and new values.
+    changes: &'a Value,
 }
 
 /// Puts audit lines into words. It holds the view for looking up names, the texts, and the path of the issuer.
@@ -82,14 +87,20 @@ impl Teller<'_> {
         let (actor, proven) = (self.actor(deed.actor), self.proven(&deed).filter(|_| refused.is_none()));
         let (who, from) = match proven {
             Some(who) => (who, Some(actor)),
-            None => (actor, None),
+            None if deed.actor.starts_with("anonymous ") => (actor, None),
+            None => (actor, line["address"].as_str().map(str::to_owned)),
         };
+        let mut what = self.sentence(&deed, refused.is_some());
+        if let Some((part, parts)) = line["part"].as_u64().zip(line["parts"].as_u64()) {
+            what = self.text.audit_changes.part(what, part.to_string(), parts.to_string()).into_owned();
+        }
         AuditRow {
             at,
             clock: clock(self.text, at),
             who,
             from,
-            what: self.sentence(&deed, refused.is_some()),
+            what,
+            changes: Vec::new(),
             refused: refused.map(|_| Refusal::of(self.text, line)),
             why_page: refused.and_then(|_| self.why_page(&deed)),
             place: word("where").to_owned(),
@@ -107,8 +118,10 @@ impl Teller<'_> {
         let told =
             told.or_else(|| self.of_names(deed)).or_else(|| self.of_group(deed)).or_else(|| self.of_cluster(deed));
         let [done, refused] = told.unwrap_or_else(|| {
-            let thing = Words::of(&format!("{} {}", deed.action, deed.subject));
-            [self.text.actions.saved(&thing), self.text.refusals.saved(&thing)]
+            // A newer version may have written the entry.
+            let (text, action) = (&self.text.audit_changes, deed.action.replace('_', " "));
+            let action = if deed.subject.is_empty() { action } else { format!("{action} ({})", deed.subject) };
+            [text.completed(&action), text.not_completed(&action)]
         });
         if is_refused { refused } else { done }.into_owned()
     }
@@ -138,6 +151,11 @@ impl Teller<'_> {
             | "add_passkey_by_link" => [done.signed_in(who), not.signed_in(who)],
             "renew_session" => [done.session_extended(who), not.signed_in(who)],
             "sign_out" => [done.signed_out(who), not.signed_out(who)],
+            "end_session" if deed.details["session"].is_string() => {
+                let who =
+                    &deed.details["user"].as_str().map_or(self.text.trail.somebody(), |it| self.person(deed, it));
+                [done.session_ended(who), not.session_ended(who)]
+            }
             "end_session" => [done.session_ended(who), not.session_ended(who)],
             "end_sessions" => [done.sessions_ended(who), not.session_ended(who)],
             "add_user" => [self.added(deed, who), not.person_added(who)],
@@ -235,8 +253,14 @@ impl Teller<'_> {
             "set_role_groups" => [self.text.enrolment.audit_roles(), self.text.enrolment.audit_roles_refused()],
             "set_policies" => [self.text.enrolment.audit_policies(), self.text.enrolment.audit_policies_refused()],
             "make_link" => {
-                let who = person(subject.split_once(' ')?.1);
-                [done.link_made(&who), not.link_made(&who)]
+                let ((purpose, name), text) = (subject.split_once(' ')?, &self.text.audit_changes);
+                let created = match purpose {
+                    "invite" => text.invitation_link(person(name)),
+                    "reset" => text.reset_link(person(name)),
+                    "enroll" => text.enrollment_link(person(name)),
+                    _ => done.link_made(person(name)),
+                };
+                [created, not.link_made(person(name))]
             }
             "leave_for_upstream" | "come_back_from_upstream" => {
                 [done.signed_in(person("")), not.signed_in_by(person(""), subject)]
@@ -290,7 +314,7 @@ impl Teller<'_> {
     fn of_cluster(&self, deed: &Deed<'_>) -> Option<[Words<'_>; 2]> {
         let (done, not, subject) = (&self.text.actions, &self.text.refusals, deed.subject);
         let (thing, node) = (&Words::of(subject), &self.thing(subject.split(" by ").next().unwrap_or_default()));
-        let more = subject.strip_suffix(" more");
+        let (more, text) = (subject.strip_suffix(" more"), &self.text.audit_changes);
         Some(match deed.action {
             "invite_node" => [done.node_invited(), not.node_invited()],
             "create_invitation" => {
@@ -302,6 +326,8 @@ impl Teller<'_> {
             }
             "join_cluster" | "join_by_host" | "pin_peer" => [done.node_joined(node), not.node_joined(node)],
             "leave_cluster" => [done.node_left(deed.place), not.node_left(deed.place)],
+            "hand_over_audit_log" => [text.handed_over(deed.place), not.node_left(deed.place)],
+            "import_users_file" => [text.users_file(), not.saved(thing)],
             "found_cluster" => [done.cluster_founded(), not.cluster_founded()],
             "tell_roster" => [done.roster_changed(), not.roster_changed()],
             "restore_backup" => [done.backup_restored(), not.saved(thing)],
@@ -312,14 +338,10 @@ impl Teller<'_> {
             "rotate_signing_key" => [done.key_replaced(), not.key_replaced()],
             "withdraw_signing_key" => [done.key_withdrawn(), not.key_withdrawn()],
             "set_wrapping_key" => [done.session_key_added(), not.session_key_added()],
-            "save_settings" => {
-                let keys = deed.details["keys"].as_array().into_iter().flatten().filter_map(Value::as_str);
-                let keys = keys.collect::<Vec<_>>().join(", ");
-                [done.saved(Words::of(if keys.is_empty() { subject } else { &keys })), not.saved(thing)]
-            }
+            "save_settings" => [self.settings_changed(deed), text.settings_not_changed(thing)],
             "apply_configuration" => [done.configuration_applied(thing), not.saved(thing)],
             "release_configuration" => [done.configuration_released(thing), not.saved(thing)],
-            "remove_settings" => [done.removed(thing), not.removed(thing)],
+            "remove_settings" => [text.settings_removed(thing), text.settings_not_changed(thing)],
             "end_everything" => [done.everything_ended(), not.everything_ended()],
             "administer" => [done.administered(thing), not.administered(thing)],
             "refusals" => [done.more_refusals(more?), not.saved(thing)],
@@ -328,6 +350,16 @@ impl Teller<'_> {
             "remove" | "removed" => [done.removed(thing), not.removed(thing)],
             _ => return None,
         })
+    }
+
+    /// The sentence for saved settings. An entry without values lists the changed keys instead.
+    fn settings_changed(&self, deed: &Deed<'_>) -> Words<'_> {
+        let keys = deed.details["keys"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let keys = keys.collect::<Vec<_>>().join(", ");
+        match keys.is_empty() || deed.changes.is_array() {
+            true => self.text.audit_changes.settings_changed(deed.subject),
+            false => self.text.actions.app_changed_in(deed.subject, keys),
+        }
     }
 
     /// Renders a person from their login name. A line that names nobody is about its actor.
@@ -468,6 +500,7 @@ impl<'a> Deed<'a> {
             actor: word("actor"),
             place: word("where"),
             details: &line["details"],
+            changes: &line["changes"],
         }
     }
 }
