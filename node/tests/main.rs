@@ -14,6 +14,7 @@ mod app_logos;
 mod app_passwords;
 mod app_protocols;
 mod app_trial;
+mod audit_entries;
 mod audit_failures;
 mod audit_replication;
 mod audit_search;

@@ -86,9 +86,49 @@ pub struct AuditLine {
     /// Details that depend on the action.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub details: Map<String, Value>,
+    /// The client's IP address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
+    /// The subject identifiers of the actor and of every affected user.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subs: Vec<String>,
+    /// The original and current names of those users.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub users: Vec<String>,
+    /// The old and new values of the fields that changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<AuditChange>,
+    /// The cluster-wide ID of a replicated entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entry_id: Option<String>,
+    /// The ID of the node that wrote a replicated entry.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<String>,
+    /// The name of that node at the time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin_name: Option<String>,
+    /// The entry's position, from 1, if its change has several entries.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub part: Option<usize>,
+    /// The number of entries of that change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parts: Option<usize>,
     /// The name of the node where the event occurred.
     #[serde(rename = "where", skip_serializing_if = "Option::is_none")]
     pub location: Option<String>,
+}
+
+/// The old and new value of one field. Secrets, hashes, keys and images appear as `[redacted]`.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AuditChange {
+    /// The object, such as `users/eva`.
+    pub object: String,
+    /// The field, such as `email`.
+    pub field: String,
+    /// The former value, or `null` if there was none.
+    pub old: Value,
+    /// The new value, or `null` if it was removed.
+    pub new: Value,
 }
 
 /// A node whose audit log could not be fetched.

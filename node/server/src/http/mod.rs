@@ -14,7 +14,7 @@ mod pages;
 mod peer;
 mod revocation_probe;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::task::Poll;
@@ -23,6 +23,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use arc_swap::ArcSwap;
 use axum::Router;
 use axum::body::Body;
+use axum::extract::ConnectInfo;
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
@@ -54,6 +55,7 @@ use crate::pki::certificate::CertificateFiles;
 use crate::pki::tls::ServerTls;
 use crate::runtime::handle::Handle;
 use crate::runtime::ports::{BlockingPool, Clock, Kerberos, Pending, Pods, Ports, Storage};
+use crate::runtime::task;
 use crate::settings::LiveSettings;
 use crate::setup::branding::Branding;
 use crate::telemetry::{Meters, Route};
@@ -236,7 +238,8 @@ impl Responder {
 
 impl server::Respond for Responder {
     fn answer(self: Arc<Self>, mut request: Request<Incoming>) -> Pending<Response<Body>> {
-        Box::pin(async move {
+        let client = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|peer| peer.0.ip());
+        Box::pin(task::for_client(client, async move {
             front::lead(&self.app, &mut request);
             let is_open_realm = keycloak::rewrite(&self.app, &mut request);
             let realm_cors = is_open_realm.then(|| cors::Credentialed::of(&request));
@@ -272,7 +275,7 @@ impl server::Respond for Responder {
             let micros = self.app.clock.micros().saturating_sub(began);
             self.app.meters.request(route, response.status().as_u16(), micros);
             response
-        })
+        }))
     }
 }
 
@@ -451,7 +454,9 @@ impl App {
     ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
         let probe = revocation_probe::RevocationProbe::default();
-        let question = if concern.is_some() { probe.wrap(question) } else { question };
+        // An anonymous actor already contains its address.
+        let client = task::client_address().filter(|_| actor.address().is_none());
+        let question = revocation_probe::wrap(question, concern.map(|_| probe.clone()), client);
         let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
         let (answer, receipt) =
             answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;

@@ -1,5 +1,6 @@
-//! Detects whether a question's changes are a revocation, for its receipt.
+//! Detects whether a question's changes are a revocation, for its receipt, and attaches the client's address.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -11,18 +12,23 @@ use symbolon_core::state::{View, WriteKind};
 pub(super) struct RevocationProbe(Arc<AtomicBool>);
 
 impl RevocationProbe {
-    pub(super) fn wrap(&self, question: Box<dyn AnyQuestion>) -> Box<dyn AnyQuestion> {
-        Box::new(Probed { question, probe: self.clone() })
-    }
-
     pub(super) fn is_revocation(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
 
+pub(super) fn wrap(
+    question: Box<dyn AnyQuestion>,
+    probe: Option<RevocationProbe>,
+    client: Option<IpAddr>,
+) -> Box<dyn AnyQuestion> {
+    if probe.is_none() && client.is_none() { question } else { Box::new(Probed { question, probe, client }) }
+}
+
 struct Probed {
     question: Box<dyn AnyQuestion>,
-    probe: RevocationProbe,
+    probe: Option<RevocationProbe>,
+    client: Option<IpAddr>,
 }
 
 // A method with a default must be forwarded too.
@@ -44,10 +50,14 @@ impl AnyQuestion for Probed {
         self.question.write_kind()
     }
 
+    fn client_address(&self) -> Option<String> {
+        self.client.map(|address| address.to_string())
+    }
+
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {
         let outcome = self.question.decide_any(on);
-        if let Outcome::Done { changes, .. } = &outcome {
-            self.probe.0.store(ask::is_revocation(changes, on.state), Ordering::Relaxed);
+        if let (Outcome::Done { changes, .. }, Some(probe)) = (&outcome, &self.probe) {
+            probe.0.store(ask::is_revocation(changes, on.state), Ordering::Relaxed);
         }
         outcome
     }

@@ -6,7 +6,6 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use symbolon_api::users::PasswordLink;
-use symbolon_core::ask::Question;
 use symbolon_core::login::{LoginFault, MakeEnrolmentLink};
 
 use super::routing::{Need, Routes};
@@ -39,12 +38,8 @@ async fn create(State(app): State<Arc<App>>, admin: Admin, Named(name): Named) -
 
 /// Makes an enrolment link. It is never emailed, because access to the mailbox already allows a password reset.
 pub(in crate::http) async fn enrolment_link_for(app: &App, admin: Admin, user: &str) -> Result<MadeLink, ApiError> {
-    let actor = admin.0.clone();
-    let question = MakeEnrolmentLink { user: user.to_owned(), maker: actor.clone() };
-    let subject = question.subject();
+    let question = MakeEnrolmentLink { user: user.to_owned(), maker: admin.0.clone() };
     let (link, _) = change(app, admin, question, &Wait::default()).await?;
     let link = link.ok_or(LoginFault::NotReady)?;
-    // A link changes no state, so its audit entry is written here.
-    app.note(&actor, MakeEnrolmentLink::NAME, subject);
     Ok(MadeLink { address: Some(link.address), expires: link.expires, mailed_to: None })
 }

@@ -10,7 +10,7 @@ use symbolon_core::ask::{Actor, Question, Receipt, Unavailable};
 use symbolon_core::login::{Session, client_in_trail};
 use symbolon_core::oauth::{Authorization, Authorize, CheckLogoutRedirect, RejectedRedirect};
 use symbolon_core::time::Tick;
-use symbolon_core::wire::audit::AuditEntry;
+use symbolon_core::wire::audit::{AuditEntry, shorten};
 
 use super::audit;
 use super::routing::{Need, Routes};
@@ -19,6 +19,7 @@ use crate::http::middleware::limit::{LimitKey, Limiter};
 use crate::http::openapi::whole;
 use crate::i18n::{Messages, message_record};
 use crate::runtime::ports::{Past, SUPPRESSED_REFUSALS};
+use crate::runtime::task;
 
 /// Lines about refusals in one burst, and the milliseconds after which there is room for one more.
 const REFUSALS: (u64, u64) = (100, 100);
@@ -140,16 +141,22 @@ impl Bucket {
 impl App {
     /// Writes a line about an action that changes no state.
     pub(in crate::http) fn note(&self, actor: &Actor, action: &'static str, subject: String) {
-        let line = AuditEntry { actor: actor.to_string(), action: action.into(), subject, ..AuditEntry::default() };
-        self.handle.note(&line, self.now());
+        self.note_entry(actor, AuditEntry { action: action.into(), subject, ..AuditEntry::default() });
+    }
+
+    /// Adds the actor, the client's address and the users to a local entry, and writes it.
+    fn note_entry(&self, actor: &Actor, mut entry: AuditEntry) {
+        (entry.actor, entry.subject) = (actor.to_string(), shorten(entry.subject));
+        entry.address = actor.address().map(str::to_owned).or_else(|| Some(task::client_address()?.to_string()));
+        entry.identify_users(&self.handle.view(), actor.user());
+        self.handle.note(&entry, self.now());
     }
 
     /// Writes a line about somebody who signed in.
     pub(in crate::http) fn note_sign_in(&self, actor: &Actor, how: &'static str, session: &Session) {
-        let (actor, subject) = (actor.to_string(), session.user.clone());
+        let subject = session.user.clone();
         let session = Some(format!("{:032x}", u128::from_be_bytes(session.sid)));
-        self.handle
-            .note(&AuditEntry { actor, action: how.into(), subject, session, ..AuditEntry::default() }, self.now());
+        self.note_entry(actor, AuditEntry { action: how.into(), subject, session, ..AuditEntry::default() });
     }
 
     /// Logs that the groups of a user did not fit into an ID token for this client. The client finds them at userinfo alone.
@@ -184,12 +191,12 @@ impl App {
             };
             self.handle.note(&line, self.now());
         }
-        let (actor, refused) = (actor.to_string(), Some(why.to_owned()));
-        let message = message_record(split_error_code(why).1);
+        let why = shorten(why.to_owned());
+        let (message, refused) = (message_record(split_error_code(&why).1), Some(why));
         let details = message.into_iter().map(|message| (MESSAGE_DETAIL.to_owned(), message)).collect();
-        self.handle.note(
-            &AuditEntry { actor, action: action.into(), subject, refused, details, ..AuditEntry::default() },
-            self.now(),
+        self.note_entry(
+            actor,
+            AuditEntry { action: action.into(), subject, refused, details, ..AuditEntry::default() },
         );
     }
 

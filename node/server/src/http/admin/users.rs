@@ -311,7 +311,6 @@ pub(in crate::http) struct MadeLink {
 }
 
 /// Makes a link with which a user sets a password. Whoever sees it can sign in as that user, so helpers see it only if it cannot go by mail.
-/// A new link changes no state, so its line in the audit trail is written here.
 pub(in crate::http) async fn link_for(
     app: &App,
     admin: Admin,
@@ -340,7 +339,6 @@ pub(in crate::http) async fn link_for(
         Some(email) if by_mail => app.mail_link(question(), &email).await.ok().map(|()| email),
         Some(_) | None => None,
     };
-    app.note(&actor, MakeLink::NAME, subject);
     let address = Some(link.address).filter(|_| !is_helper || mailed_to.is_none());
     if purpose == LinkPurpose::Invitation {
         let delivery = if mailed_to.is_some() { InvitationDelivery::Queued } else { unsent };

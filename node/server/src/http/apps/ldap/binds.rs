@@ -18,6 +18,7 @@ use crate::http::login::guesses::{GUESS_REFILL_MS, GUESSES};
 use crate::http::middleware::limit::Limiter;
 use crate::ldap::Authenticate;
 use crate::runtime::ports::Pending;
+use crate::runtime::task;
 
 /// Account passwords that are checked at one time. This leaves most of the hashing queue to browsers, and is less than
 /// [`GUESSES`], so that concurrent correct binds cannot reserve all of a user's attempts.
@@ -70,13 +71,13 @@ impl Question for Attempt {
 
 impl Authenticate for Binds {
     fn bind(self: Arc<Self>, caller: IpAddr, bind: Bind) -> Pending<Result<Binding, LdapResult>> {
-        Box::pin(async move {
+        Box::pin(task::for_client(Some(caller), async move {
             let actor = Actor::Anonymous(caller.to_string());
             match bind.guessed_name().map(|name| self.app.handle.view().meant_user(name)) {
                 Some(user) => self.guess(&actor, bind, user).await,
                 None => self.check(&actor, Attempt(bind, Arc::default())).await,
             }
-        })
+        }))
     }
 }
 

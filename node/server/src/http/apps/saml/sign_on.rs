@@ -11,7 +11,6 @@ use symbolon_core::config::MAX_SAML_REQUEST_BYTES;
 use symbolon_core::oauth::Authorization;
 use symbolon_core::state::Client;
 use symbolon_core::uri;
-use symbolon_core::wire::audit::AuditEntry;
 
 use crate::http::login::pending;
 use crate::http::login::people::{back, go, in_a_moment, not_now, stop};
@@ -143,9 +142,7 @@ impl Visit {
                 app.note_rejected_request(&self.actor, &self.id, problem.to_owned());
             }
             if let Some(user) = user {
-                let (actor, subject) = (Actor::User(user).to_string(), self.id.clone());
-                let entry = AuditEntry { actor, action: SignOn::NAME.into(), subject, ..AuditEntry::default() };
-                app.handle.note(&entry, app.now());
+                app.note(&Actor::User(user), SignOn::NAME, self.id.clone());
             }
         }
         self.page(&form)

@@ -1,0 +1,72 @@
+//! The content of audit entries: client addresses, users, and old and new values.
+
+use serde_json::{Value, json};
+
+use crate::common::browser::{Browser, ISSUER, html};
+use crate::common::{World, directory};
+
+async fn world() -> World {
+    let options = [("SYMBOLON_HTTP__PLAIN", "true"), ("SYMBOLON_CLUSTER__ISSUER", ISSUER)];
+    let world = World::of(directory(), &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    world
+}
+
+async fn latest(world: &World, action: &str) -> Value {
+    let log = world.json("GET", "/api/admin/audit", None).await.expect(200).json();
+    log["lines"].as_array().expect("lines").iter().find(|line| line["action"] == action).expect(action).clone()
+}
+
+#[tokio::test]
+async fn changes_and_links_are_replicated_with_address_and_users() {
+    let world = world().await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await;
+    world.json("PUT", "/api/admin/groups/finance", Some(json!({}))).await.expect(200);
+    alice.post("/ui/groups/finance/people", &[("add", "bob")]).await;
+    world.json("POST", "/api/admin/users/bob/reset", None).await.expect(201);
+    world.json("DELETE", "/api/admin/users/bob", None).await.expect(204);
+    for action in ["set_membership", "make_link", "delete_user"] {
+        let entry = latest(&world, action).await;
+        assert_eq!((&entry["address"], &entry["users"]), (&json!("127.0.0.1"), &json!(["alice", "bob"])), "{entry}");
+        assert!(entry["entry_id"].is_string() && entry["subs"][1].is_string(), "{entry}");
+    }
+}
+
+#[tokio::test]
+async fn sign_ins_stay_local_and_name_only_known_users() {
+    let world = world().await;
+    let attempts = [("bob", "alice123", json!(["bob"])), ("bob", "no", json!(["bob"])), ("typo", "no", Value::Null)];
+    for (user, password, users) in attempts {
+        let form = [("request", "to=/ui/account"), ("username", user), ("password", password)];
+        Browser::new(&world).post("/ui/sign-in", &form).await;
+        let entry = latest(&world, "login").await;
+        assert_eq!((&entry["address"], &entry["users"]), (&json!("127.0.0.1"), &users), "{entry}");
+        assert!(entry["entry_id"].is_null(), "{entry}");
+    }
+}
+
+#[tokio::test]
+async fn revoking_a_session_by_id_names_its_user() {
+    let world = world().await;
+    Browser::new(&world).password("bob").await;
+    let path = format!("/api/admin/sessions/{}", latest(&world, "login").await["session"].as_str().unwrap());
+    assert!(world.json("DELETE", &path, None).await.status < 300);
+    let entry = latest(&world, "end_session").await;
+    assert!(entry["entry_id"].is_string() && entry["users"] == json!(["alice", "bob"]), "{entry}");
+}
+
+#[tokio::test]
+async fn console_and_export_show_values_but_no_secrets() {
+    let world = world().await;
+    let mut alice = Browser::new(&world);
+    alice.password("alice").await;
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "name": "Eva Ek" }))).await.expect(201);
+    let edit = json!({ "name": "Eva Berg", "password": "a long secret phrase" });
+    world.json("PATCH", "/api/admin/users/eva", Some(edit)).await.expect(200);
+    for path in ["/ui/audit?q=eva", "/ui/audit/export?format=csv&q=eva"] {
+        let log = html(&alice.get(path).await.expect(200));
+        assert!(log.contains("changed from “Eva Ek” to “Eva Berg”") && log.contains("127.0.0.1"), "{log}");
+        assert!(log.contains("Password") && !log.contains("secret phrase") && !log.contains("argon2"), "{log}");
+    }
+}
