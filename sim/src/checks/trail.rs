@@ -1,7 +1,7 @@
 //! Each change that a caller made has a line in the audit trail. The line is durable before the change is reported to
 //! anybody.
 
-use symbolon_core::replica::{Fact, Table};
+use symbolon_core::replica::{Fact, Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
 
 use super::{Check, Kinds, Moment, Observation, Result, bail};
@@ -24,6 +24,9 @@ impl Check for Trail {
                 // Lines about changes that came from peers begin with the name of a node.
                 let own = lines.filter(|line| !line.starts_with(b"{\"actor\":\"node "));
                 self.lines.extend(own.map(|line| (moment.node, line.clone())));
+                if let Some(action) = action_without_user(rows) {
+                    bail!("{} wrote an audit log entry that omits an affected user: {action}", moment.name());
+                }
             }
             Observation::Noted(Fact::Changed { actor, request, subject }) => {
                 let (actor, action, subject) = (actor.to_string(), (*request).into(), subject.clone());
@@ -42,4 +45,18 @@ impl Check for Trail {
         }
         Ok(())
     }
+}
+
+/// The action of an entry whose request changed a user whom the entry does not list.
+fn action_without_user(rows: &[Row]) -> Option<String> {
+    let lines = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.as_deref());
+    let entries = lines.filter(|line| !line.starts_with(b"{\"actor\":\"node "));
+    let mut entries = entries.filter_map(|line| serde_json::from_slice::<AuditEntry>(line).ok());
+    let omits_user = |entry: &AuditEntry| {
+        // The first of several parts lists cells whose changes can be in later ones.
+        let cells = entry.entries.iter().filter(|_| entry.parts.is_none());
+        let objects = cells.chain(entry.changes.iter().map(|change| &change.object));
+        objects.filter_map(|it| it.strip_prefix("users/")).any(|user| !entry.users.iter().any(|it| it == user))
+    };
+    entries.find(omits_user).map(|entry| entry.action.into_owned())
 }

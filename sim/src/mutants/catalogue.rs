@@ -229,6 +229,9 @@ const GENERAL: &[CatalogueEntry] = &[
     bug("revocation-not-stored", Core(RevocationNotStored), BySeeds(10))
         .does("Revocations are not written to the disk.")
         .breaks("design: expiring sets"),
+    bug("audit-omits-users", Core(AuditOmitsUsers), BySeeds(0))
+        .does("An audit entry does not list the users whom its change affects.")
+        .breaks("manual: a search for a user finds every change to that user"),
     bug("trail-forgotten", Core(TrailForgotten), BySeeds(0))
         .does("A change is not recorded in the audit log.")
         .breaks("guarantee: every change can be traced to its author"),

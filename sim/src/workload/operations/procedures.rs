@@ -89,6 +89,7 @@ procedures! {
     "invite-visitors" "visitors use up an invitation link",
     "email-links" "a user receives links by email and changes the address",
     "replace-app" "an administrator rotates an app's secret and recreates the app",
+    "read-audit-entries" "an administrator reads old and new values in the audit log",
     "search-audit-log" "an administrator filters and exports the audit log",
     "repeat-import" "an administrator repeats an import after local changes",
     "manage-in-bulk" "an administrator invites, exports and disables users in bulk",
