@@ -8,6 +8,7 @@ use crate::gossip::Peer;
 use crate::mutants::{self, Mutant};
 use crate::state::{Capability, CellId, Subject, Unconfirmed, status};
 use crate::time::Wall;
+use crate::wire::audit::AuditEntry;
 
 impl Replica {
     /// Handles the mark at boot. `put_back` is the time of the backup, on the first boot after a restore.
