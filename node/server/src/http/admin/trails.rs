@@ -197,7 +197,7 @@ impl Trails {
                 self.record(app, node, answer);
                 continue;
             };
-            for line in lines.iter_mut().filter(|line| line["written_ms"].is_i64()) {
+            for line in lines.iter_mut().filter(|line| line["written_ms"].is_i64() && line["entry_id"].is_null()) {
                 line["at_ms"] = line["written_ms"].clone();
             }
             let has_more = lines.len() >= request.limit || is_cut(&lines, request.limit);
@@ -240,7 +240,10 @@ pub(in crate::http) async fn all(app: &Arc<App>, wanted: TrailRequest) -> Trails
     trails.trim(&wanted);
     // A replicated entry looks the same, whichever node returned it.
     for line in trails.lines.iter_mut().filter_map(Value::as_object_mut) {
-        if line.contains_key("entry_id") && line.remove("node").is_some() {
+        if line.contains_key("entry_id")
+            && line.remove("node").is_some()
+            && line.get("written_ms") == line.get("at_ms")
+        {
             line.remove("written_ms");
         }
     }
