@@ -70,6 +70,18 @@ fn pages(pace: &Pace, app: &str, now: Wall) -> Vec<(&'static str, String)> {
         ("app.failures", format!("/ui/audit?q={app}&failures=true")),
         ("failures", "/ui/audit?failures=true".to_owned()),
         ("no_match", "/ui/audit?q=nobody".to_owned()),
+        ("people.by_name", "/ui/people?sort=name".to_owned()),
+        ("people.by_sign_in", "/ui/people?sort=latest-sign-in".to_owned()),
+        ("people.invited", "/ui/people?state=invited".to_owned()),
+        ("people.not_set_up", "/ui/people?state=not-set-up".to_owned()),
+        ("people.no_second_factor", "/ui/people?state=no-second-factor".to_owned()),
+        ("people.inactive", "/ui/people?state=inactive".to_owned()),
+        ("bulk", "/ui/bulk".to_owned()),
+        ("access", "/ui/access".to_owned()),
+        ("access.roles", "/ui/access/roles".to_owned()),
+        ("offboardings", "/ui/access/offboardings".to_owned()),
+        ("access.app", format!("/ui/access/apps/{app}")),
+        ("offboard", format!("/ui/people/{user}/offboard")),
     ]
 }
 
