@@ -35,6 +35,7 @@ pub enum Mutant {
     ApplyReversesProtection,
     ApplyRestoresMembership,
     OwnershipUnguarded,
+    OffboardingKeepsSchedule,
     SessionNotRechecked,
     LesserCredentialGainsRole,
     // Revocation.

@@ -95,6 +95,7 @@ mod oauth_token;
 mod oauth_upstream;
 mod oauth_upstream_variants;
 mod oauth_urls;
+mod offboarding;
 mod people_index;
 mod policies;
 mod released_names;

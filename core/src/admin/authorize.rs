@@ -11,7 +11,8 @@ use crate::login::exposure::Channel;
 use crate::login::{RecheckUser, Rechecked, Session};
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    CellId, Guard, Kind, Permission, Rejection, StatementKind, TokenDenial, TokenGrant, TokenRole, View, WriteKind,
+    CellId, Guard, Kind, Member, OffboardingSchedule, Permission, Rejection, StatementKind, TokenDenial, TokenGrant,
+    TokenRole, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -123,8 +124,14 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
 /// All permissions that these changes require.
 pub(super) fn permissions_for(state: &View, changes: &[Change]) -> Vec<Permission> {
     let guard = |cell: &CellId| Kind::of(cell.collection).map_or(Guard::NoToken, |kind| kind.guard);
+    let disables = |user: &str| {
+        let key = CellId::new(status::USERS, user);
+        changes.iter().any(|it| matches!(it, Change::Put(cell, value) if *cell == key && *value == status::denied()))
+    };
     let of_change = |change: &Change| match change {
         Change::Put(cell, value) => guard(cell).permissions(state, &cell.id, Some(value)),
+        // Offboarding a user ahead of schedule is not a cancellation.
+        Change::Remove(cell) if cell.collection == OffboardingSchedule::COLLECTION && disables(&cell.id) => &[],
         Change::Remove(cell) => guard(cell).permissions(state, &cell.id, None),
         // A caller who knows a wrapping key can forge an administrator's session.
         Change::AddWrappingKey(_) => &[Permission::Granted(TokenGrant::Administrators)],

@@ -19,6 +19,7 @@ mod logos;
 mod members;
 mod node_invitations;
 mod nodes;
+mod offboarding;
 mod plain;
 mod policies;
 mod precondition;
@@ -55,6 +56,7 @@ pub use members::{
 };
 pub use node_invitations::{ListedInvitation, RevokeNodeInvitation, node_invitations};
 pub use nodes::{PeerInfo, PinPeer, Terms};
+pub use offboarding::{CancelOffboarding, MAX_OFFBOARDINGS, OffboardUser, ScheduleOffboarding};
 pub use plain::{PutPlain, RemovePlain};
 pub use policies::SetPolicies;
 pub use precondition::{Conditional, Editable, Precondition, PreconditionFailed};

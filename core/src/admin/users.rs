@@ -14,8 +14,8 @@ use crate::mutants::{self, Mutant};
 use crate::state::text::check_name;
 use crate::state::{
     AppPassword, CellId, Claimant, Credential, EmailChange, Enrolments, FactorResets, FormerSubjects, Group,
-    ImportedPassword, Member, Membership, Namespace, Origin, Profile, SentInvitation, Sub, UpstreamIdentity, View,
-    WriteKind, name, status,
+    ImportedPassword, Member, Membership, Namespace, OffboardingRecord, OffboardingSchedule, Origin, Profile,
+    SentInvitation, Sub, UpstreamIdentity, View, WriteKind, name, status,
 };
 use crate::time::Wall;
 
@@ -211,7 +211,7 @@ impl Decision for SetDisabled {
             return Err(Invalid::new("sub", problem).into());
         }
         let is_disabled = user.is_disabled && on.state.is_denied(status::USERS, &self.name);
-        let changes = match (is_disabled, self.disabled) {
+        let mut changes = match (is_disabled, self.disabled) {
             (false, false) => Vec::new(),
             (true, true) if !must_repeat_denials(on.state, status::USERS, &self.name) => Vec::new(),
             // The denial is written even if the user is disabled here already: another node may have enabled them a moment ago.
@@ -226,6 +226,10 @@ impl Decision for SetDisabled {
             }
             (true, false) => vec![Change::reinstate(status::USERS, &self.name)],
         };
+        // An older build leaves the record behind when it enables a user.
+        if is_disabled != self.disabled {
+            changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
+        }
         Ok(((), changes))
     }
 }
@@ -274,6 +278,8 @@ impl Decision for DeleteUser {
         changes.extend(Change::remove_if_present::<ImportedPassword>(on.state, &self.name));
         changes.extend(Change::revoke(Revocation::User(&self.name), on.state));
         changes.extend(Change::revoke(Revocation::Delegations(&self.name, on.now.wall), on.state));
+        changes.extend(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name));
+        changes.extend(Change::remove_if_present::<OffboardingRecord>(on.state, &self.name));
         let has_former_subjects = on.state.value(FormerSubjects::COLLECTION, &self.name).is_some();
         if has_former_subjects && !mutants::on(Mutant::FormerSubjectInherited) {
             changes.push(Change::remove::<FormerSubjects>(&self.name));

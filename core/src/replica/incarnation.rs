@@ -234,6 +234,7 @@ impl Replica {
         self.keep_roster();
         self.date_file_policies();
         self.maintain_role_groups();
+        self.run_due_offboardings();
         self.purge();
         self.purge_markers();
         self.forget_removed();

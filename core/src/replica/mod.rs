@@ -23,6 +23,7 @@ mod incarnation;
 mod keys;
 mod merge;
 mod notices;
+mod offboarding;
 mod parts;
 mod policies;
 mod pull;

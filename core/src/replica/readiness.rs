@@ -60,6 +60,8 @@ pub(super) struct Against {
     role_groups: Option<RoleGroupConflict>,
     /// The names of the peers that lack a capability that is in use.
     outdated: String,
+    /// The names of the members that would ignore a pending offboarding.
+    without_offboarding: String,
     /// The names of the peers whose membership statements a restored node waits for.
     unanswered: String,
     /// The names of the peers that became unreachable before they sent the changes that they had announced.
@@ -137,10 +139,14 @@ impl Against {
             "these nodes are refused because their version lacks a feature that the cluster uses: {nodes}. Upgrade or \
              expel them"
         );
+        let nodes = &self.without_offboarding;
+        let without_offboarding =
+            format!("these nodes run a version that ignores scheduled offboardings: {nodes}. Upgrade them");
         let all = [
             (self.impersonated, "impersonated", copied),
             (self.doubled, "invitation_used_twice", doubled),
             (!self.outdated.is_empty(), "outdated_node", outdated.as_str()),
+            (!self.without_offboarding.is_empty(), "offboarding_unsupported", without_offboarding.as_str()),
             (self.unconfirmed, "unconfirmed", unconfirmed.as_str()),
             (self.absent, "long_absence", LONG_ABSENCE),
             (self.clock_tie, "clock_disagreement", clock_tie),
@@ -216,6 +222,7 @@ impl Replica {
             doubled: self.journal.head().roster.doubled().is_some(),
             role_groups: view.role_group_conflict(),
             outdated: self.names_of(self.journal.head().outdated_peers().map(|record| record.node)),
+            without_offboarding: view.members_ignoring_offboardings().join(", "),
             unanswered: self.names_of(self.unanswered_peers()),
             undelivered: self.names_of(undelivered.map(|peer| peer.node)),
         }

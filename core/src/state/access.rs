@@ -199,7 +199,11 @@ impl View {
     /// # Errors
     /// The first reason why the user may not use the app.
     pub fn may_use_after(&self, user: &str, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
-        let sub = self.may_use_apps(user)?;
+        self.admits(user, self.may_use_apps(user)?, client, is_mfa)
+    }
+
+    /// Like [`View::may_use_after`], without checking that the user is enabled.
+    pub(super) fn admits(&self, user: &str, sub: Sub, client: &str, is_mfa: bool) -> Result<(), DenialReason> {
         self.app_denial(sub, client).map_or(Ok(()), Err)?;
         self.rules_admit(user, client, is_mfa)
     }

@@ -47,6 +47,9 @@ impl Capability {
     /// The node accepts reusable invitations, and revokes them when a backup is accepted.
     pub const USER_INVITATIONS: Capability = Capability(10);
 
+    /// The node carries out scheduled offboardings.
+    pub const OFFBOARDING: Capability = Capability(29);
+
     /// The node answers forward auth checks.
     pub const FORWARD_AUTH: Capability = Capability(12);
 
@@ -95,6 +98,7 @@ impl Capability {
         Self::RENAMES,
         Self::USER_INVITATIONS,
         Self::FORWARD_AUTH,
+        Self::OFFBOARDING,
         Self::APP_PASSWORDS,
         Self::APP_PASSWORD_SUSPENSION,
         Self::LDAP,

@@ -2,8 +2,8 @@
 
 use super::general_settings::AUDIT_RETENTION;
 use super::{
-    ApiToken, AppPassword, Exposure, Member, Membership, Namespace, ObjectKind, Ownership, Passkey, Permission,
-    Profile, StoredSection, TokenGrant, UpstreamIdentity, Value, View, status,
+    ApiToken, AppPassword, Exposure, Member, Membership, Namespace, ObjectKind, OffboardingSchedule, Ownership,
+    Passkey, Permission, Profile, StoredSection, TokenGrant, UpstreamIdentity, Value, View, status,
 };
 use crate::crdt::Cell;
 use crate::mutants::{self, Mutant};
@@ -74,6 +74,13 @@ pub(super) fn group(state: &View, id: &str, _: Option<&Value>) -> &'static [Perm
 /// Locking out a compromised account needs no grant.
 pub(super) fn user_status(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
     administrators_if(state.has_role(id) && value != Some(&status::denied()))
+}
+
+/// Scheduling needs the same permissions as disabling. Postponing and canceling need the same as enabling.
+pub(super) fn offboarding(state: &View, id: &str, value: Option<&Value>) -> &'static [Permission] {
+    let new = value.and_then(Value::read::<OffboardingSchedule>);
+    let extends_access = state.offboarding_schedule(id).is_some_and(|old| new.is_none_or(|new| new.at > old.at));
+    administrators_if(extends_access && state.has_role(id))
 }
 
 /// The names of the fields that [`profile`] guards.

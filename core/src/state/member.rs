@@ -58,6 +58,8 @@ pub const TABLE: &[Kind] = &[
     held::<Credential>(Commit12eaf8d, Account),
     held::<ImportedPassword>(CommitE7f74b7, Account),
     denials(status::USERS, "user_statuses", Commit12eaf8d, By(guard::user_status)),
+    held::<super::OffboardingSchedule>(Release::Current, By(guard::offboarding)),
+    held::<super::OffboardingRecord>(Release::Current, Ordinary),
     held::<Authenticator>(Commit12eaf8d, Account),
     held::<Passkey>(Commit12eaf8d, By(guard::passkey)),
     held::<RecoveryCodes>(Commit12eaf8d, Account),

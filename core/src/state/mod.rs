@@ -4,6 +4,7 @@
 //! nothing here knows messages or peers.
 
 mod access;
+mod access_review;
 mod alias;
 mod api_token;
 mod app_index;
@@ -47,6 +48,7 @@ pub mod name;
 mod naming;
 mod node;
 mod node_invitation;
+mod offboarding;
 mod ownership;
 mod peek;
 mod people_index;
@@ -85,6 +87,7 @@ mod wanted;
 mod wrapping;
 
 pub use access::{AppDenial, AppRule, DenialReason, RESTRICTIONS, SecondFactor};
+pub use access_review::{AppAccess, RoleStatus};
 pub use alias::{Alias, AliasOwner, MAX_ALIASES, Namespace};
 pub(crate) use api_token::StoredToken;
 pub use api_token::{ApiToken, KnownWrites, MAX_TOKEN_OWNERS, TokenOwner, TokenStatus};
@@ -135,6 +138,7 @@ pub(crate) use merge::{Editable, keep_protective_changes};
 pub use naming::{Claimant, NameCollision, NameFault};
 pub use node::{KeyStage, NodeRecord, PinnedPeer, PublishedKey};
 pub(crate) use node_invitation::{NodeInvitation, NodeInviter};
+pub use offboarding::{AppSessionEnd, CleanupApp, OffboardingRecord, OffboardingSchedule};
 pub use ownership::{AppliedMark, ObjectKind, Ownership};
 pub use people_index::PeopleIndex;
 pub use policy::{ClusterPolicies, Enrolment, FilePolicyStart, PolicyAuthor};

@@ -113,19 +113,26 @@ pub(crate) struct Requirements<'a> {
     now: Wall,
     /// True while a credential that outlives cutoffs has not required a mark.
     lacks_mark: bool,
+    /// Whether the result grants access. A due offboarding then applies even before the node has written it.
+    grants_access: bool,
 }
 
 impl View {
     /// Decides whether this node accepts a credential now.
     pub(crate) fn check(&self, credential: &impl Revocable, now: Wall) -> Validity {
         require(self.may(Activity::Validate), Rejection::Unavailable)?;
-        self.recorded_validity(credential, now)
+        self.validity(credential, now, true)
     }
 
     /// A credential's validity according to this node's data, even if that is stale. This is for listings and
     /// revocations, and never sufficient to grant access.
     pub(crate) fn recorded_validity<C: Revocable>(&self, credential: &C, now: Wall) -> Validity {
-        credential.dependencies(&mut Requirements { view: self, now, lacks_mark: C::KIND.outlives_cutoffs() })
+        self.validity(credential, now, false)
+    }
+
+    fn validity<C: Revocable>(&self, credential: &C, now: Wall, grants_access: bool) -> Validity {
+        let lacks_mark = C::KIND.outlives_cutoffs();
+        credential.dependencies(&mut Requirements { view: self, now, lacks_mark, grants_access })
     }
 
     /// Whether a cutoff revokes a stored credential that was created at this time. A much older cutoff does not count,
@@ -224,7 +231,8 @@ impl Requirements<'_> {
     pub fn user(&self, name: &str, sub: Sub) -> Validity {
         let user = self.view.user(name).ok_or(Rejection::UnknownUser)?;
         require(user.sub == sub, Rejection::ReplacedUser)?;
-        require(!user.is_disabled, Rejection::DisabledUser)
+        let is_due = self.grants_access && self.view.offboarding_schedule(name).is_some_and(|it| it.at <= self.now);
+        require(!user.is_disabled && !is_due, Rejection::DisabledUser)
     }
 
     /// The user has existed and been enabled without interruption since this record was made.

@@ -7,9 +7,10 @@ use crate::state::{
     Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
     Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, Consent, Credential, EmailChange,
     Enrolments, Exposure, FactorResets, FormerSubjects, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret,
-    InvitationUse, Kind, McpServerMark, Member, Membership, Namespace, ObjectKind, Origin, Ownership, Passkey,
-    PasskeyHandle, Profile, RecoveryCodes, RoleGroups, SamlCertificate, Scope, SettingValue, SharedSecrets, SiteLogo,
-    StoredSection, Sub, SubjectOwner, SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, Value, View, status,
+    InvitationUse, Kind, McpServerMark, Member, Membership, Namespace, ObjectKind, OffboardingRecord,
+    OffboardingSchedule, Origin, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes, RoleGroups,
+    SamlCertificate, Scope, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt,
+    TotpKey, UpstreamIdentity, UserInvitation, Value, View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -31,6 +32,7 @@ const INTERNAL: &[Collection] = &[
     ImportedSecret::COLLECTION,
     InvitationUse::COLLECTION,
     McpServerMark::COLLECTION,
+    OffboardingRecord::COLLECTION,
     Origin::COLLECTION,
     PasskeyHandle::COLLECTION,
     SharedSecrets::COLLECTION,
@@ -46,7 +48,7 @@ pub(super) fn user_of<'a>(view: &'a View, cell: &'a CellId) -> Option<&'a str> {
     let (id, value) = (&*cell.id, || view.value(cell.collection, &cell.id));
     let first_part = id.split(SEPARATOR).next()?;
     Some(match cell.collection {
-        Profile::COLLECTION | status::USERS => id,
+        Profile::COLLECTION | OffboardingSchedule::COLLECTION | status::USERS => id,
         Membership::COLLECTION | Consent::COLLECTION | AppPassword::COLLECTION => first_part,
         // These also have cells for former names and for the mail settings.
         Exposure::COLLECTION | status::APP_PASSWORDS => view.get::<Sub>(first_part).map(|_| first_part)?,
@@ -77,6 +79,9 @@ pub(super) fn describe(view: &View, cell: &CellId) -> Option<Fields> {
             .all(json!({ "admin_group": view.admin_group(), "helper_group": view.helper_group() })),
         Profile::COLLECTION => Fields::of(Profile::NAME, id).all(json!(view.user(id)?.profile)),
         Sub::COLLECTION => Fields::of(Profile::NAME, id).public("sub", json!(view.get::<Sub>(id)?.to_string())),
+        OffboardingSchedule::COLLECTION => {
+            Fields::of(Profile::NAME, id).public("offboarding", json!(view.offboarding_schedule(id)?.at.seconds()))
+        }
         Alias::COLLECTION => current_name(view, id)?,
         collection => {
             let value = view.value(collection, id)?;

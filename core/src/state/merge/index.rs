@@ -131,7 +131,7 @@ impl View {
     }
 
     /// Whether a merge is unsafe, so that the object grants nothing.
-    pub(crate) fn is_suspended(&self, collection: Collection, id: &str) -> bool {
+    pub fn is_suspended(&self, collection: Collection, id: &str) -> bool {
         self.merges.merges.get(&CellName(collection, id)).is_some_and(|merge| merge.is_withheld)
     }
 

@@ -51,6 +51,8 @@ pub const MEMBERS: &[fn(&[u8]) -> bool] = &[
     same::<SiteLogo>,
     same::<Ownership>,
     same::<AppliedMark>,
+    same::<OffboardingSchedule>,
+    same::<OffboardingRecord>,
     same::<Exposure>,
     same::<RoleGroups>,
     same::<AppLogo>,
@@ -162,6 +164,8 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&SiteLogo { bytes: vec![7; 16] }),
         of(&Ownership { identity: "1".into(), granted: ["crew".into()].into(), ..Ownership::default() }),
         of(&AppliedMark {}),
+        of(&OffboardingSchedule { sub: Sub([7; 16]), at: Wall(1), by: "operator".into(), author: None }),
+        of(&offboarding_record()),
         of(&Exposure::default()),
         of(&RoleGroups {
             admin_group: "admins".into(),
@@ -426,4 +430,9 @@ pub fn welcomes() -> Vec<Vec<u8>> {
 
 fn of<T: Member>(value: &T) -> Vec<u8> {
     Value::of(value).expect("within its bounds").raw().to_vec()
+}
+
+fn offboarding_record() -> OffboardingRecord {
+    let (sub, by, apps) = (Sub([7; 16]), "operator".into(), [("wiki".into(), true)].into());
+    OffboardingRecord { sub, at: Wall(1), by, sessions: 1, authorizations: 1, app_passwords: 0, api_tokens: 0, apps }
 }

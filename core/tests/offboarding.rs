@@ -1,0 +1,167 @@
+//! Scheduled offboardings under partitions, outages, wrong clocks and older members.
+
+use std::time::Duration;
+
+use serde_json::json;
+use symbolon_core::admin::*;
+use symbolon_core::ask::{Actor, Change, Context, Known, Refusal};
+use symbolon_core::config::Config;
+use symbolon_core::login::session;
+use symbolon_core::replica::Table;
+use symbolon_core::state::{Capability, OffboardingSchedule, Sub, TokenRole};
+use symbolon_core::testkit::{ADMINS, USER};
+use symbolon_core::time::Wall;
+use symbolon_core::wire::audit::AuditEntry;
+
+use crate::common::cluster::{Cluster, Write};
+
+fn add(cluster: &mut Cluster, name: &str) -> Sub {
+    let user = AddUser { name: name.into(), profile: json!({}), groups: [ADMINS.into()].into(), password: None };
+    cluster.ask(0, user).expect("a new user")
+}
+
+fn in_seconds(cluster: &Cluster, seconds: u64) -> ScheduleOffboarding {
+    let at = cluster.now(0).wall.after(Duration::from_secs(seconds));
+    ScheduleOffboarding { name: "eva".into(), at, by: Actor::User("ada".into()) }
+}
+
+fn cancel() -> CancelOffboarding {
+    CancelOffboarding { name: "eva".into() }
+}
+
+/// All nodes know that ada has scheduled the offboarding of eva, which is less than a minute away.
+fn scheduled(nodes: usize) -> Cluster {
+    let mut cluster = Cluster::of(nodes);
+    cluster.run_ms(20_000);
+    add(&mut cluster, "ada");
+    add(&mut cluster, "eva");
+    cluster.ask(0, in_seconds(&cluster, 60)).expect("a future time");
+    cluster.run_ms(5_000);
+    cluster
+}
+
+fn disabled(cluster: &Cluster) -> Vec<bool> {
+    cluster.nodes.iter().map(|node| node.view.user("eva").expect("a user").is_disabled).collect()
+}
+
+#[test]
+fn schedule_runs_once_without_its_node_and_names_its_deleted_author() {
+    let mut cluster = scheduled(3);
+    let author = cluster.nodes[0].view.user("ada").unwrap().sub.to_string();
+    cluster.kill(0);
+    cluster.ask(1, DeleteUser { name: "ada".into() }).unwrap();
+    cluster.run_ms(45_000);
+    assert_eq!(disabled(&cluster), [false; 3]);
+    cluster.run_ms(25_000);
+    assert_eq!(disabled(&cluster), [false, true, true]);
+    let rows = cluster.nodes[1].disk.iter().filter(|((table, _), _)| *table == Table::Audit);
+    let entries = rows.filter_map(|(_, row)| serde_json::from_slice::<AuditEntry>(row).ok());
+    let entries = Vec::from_iter(entries.filter(|entry| entry.action == "offboard_user"));
+    assert_eq!(entries.len(), 1, "{entries:?}");
+    assert!(entries[0].actor == "user ada" && entries[0].subs.contains(&author), "{entries:?}");
+
+    assert!(cluster.ask(1, cancel()).is_err());
+    cluster.ask(1, SetDisabled { name: "eva".into(), disabled: false }).unwrap();
+    cluster.boot(0).unwrap();
+    cluster.run_ms(60_000);
+    assert_eq!(disabled(&cluster), [false; 3], "the returning node catches up first");
+}
+
+#[test]
+fn cancellation_counts_only_if_it_arrives_in_time() {
+    for (partition_ms, expected) in [(5_000, false), (70_000, true)] {
+        let mut cluster = scheduled(2);
+        cluster.split(0, 1, true);
+        cluster.ask(0, cancel()).unwrap();
+        cluster.run_ms(partition_ms);
+        assert_eq!(disabled(&cluster), [false, expected]);
+        cluster.split(0, 1, false);
+        cluster.run_ms(90_000);
+        assert_eq!(disabled(&cluster), [expected; 2]);
+    }
+}
+
+#[test]
+fn earlier_of_two_concurrent_dates_applies() {
+    let mut cluster = scheduled(2);
+    cluster.split(0, 1, true);
+    cluster.ask(0, in_seconds(&cluster, 100)).unwrap();
+    cluster.ask(1, in_seconds(&cluster, 9000)).unwrap();
+    cluster.split(0, 1, false);
+    cluster.run_ms(120_000);
+    assert_eq!(disabled(&cluster), [true; 2]);
+}
+
+#[test]
+fn concurrent_schedule_spares_a_new_user_with_the_name() {
+    let mut cluster = scheduled(2);
+    cluster.split(0, 1, true);
+    cluster.ask(1, in_seconds(&cluster, 100)).unwrap();
+    cluster.ask(0, DeleteUser { name: "eva".into() }).unwrap();
+    add(&mut cluster, "eva");
+    cluster.split(0, 1, false);
+    cluster.run_ms(120_000);
+    assert_eq!(disabled(&cluster), [false; 2]);
+}
+
+#[test]
+fn outvoted_clock_offboards_no_user() {
+    let mut cluster = scheduled(3);
+    cluster.ask(2, in_seconds(&cluster, 1800)).unwrap();
+    cluster.run_ms(5_000);
+    cluster.nodes[2].skew_ms = 3_600_000;
+    cluster.run_ms(120_000);
+    cluster.reboot(2);
+    cluster.run_ms(120_000);
+    assert!(!disabled(&cluster)[2]);
+}
+
+#[test]
+fn session_is_rejected_from_the_scheduled_time_without_a_write() {
+    let cluster = scheduled(1);
+    let node = &cluster.nodes[0];
+    let on = Context { state: &node.view, known: &Known::default(), now: cluster.now(0), crypto: &node.crypto };
+    let schedule = node.view.offboarding_schedule("eva").unwrap();
+    let eva = Principal::Session(session::seal(&on, "eva", schedule.sub, &["pwd"]).unwrap().1.into());
+    let accepted = [schedule.at.0 - 1, schedule.at.0].map(|ms| eva.require(&node.view, Wall(ms), &[]).is_ok());
+    assert_eq!(accepted, [true, false]);
+}
+
+#[test]
+fn token_without_a_grant_can_only_shorten_an_administrators_access() {
+    let mut cluster = scheduled(1);
+    let (role, lifetime, owner) = (TokenRole::Admin, DEFAULT_TOKEN_LIFETIME, Some(USER.into()));
+    let token =
+        CreateApiToken { name: "hr".into(), role, grants: [].into(), lifetime, owner, creator: Actor::Operator };
+    let id = cluster.ask(0, token).unwrap().id;
+    let token = Actor::ApiToken(cluster.nodes[0].view.token_access(&id).unwrap().into());
+    assert!(matches!(cluster.ask(0, OnBehalfOf(token.clone(), cancel())), Err(Refusal::Forbidden(_))));
+    assert!(cluster.ask(0, OnBehalfOf(token.clone(), in_seconds(&cluster, 90))).is_err());
+    cluster.ask(0, OnBehalfOf(token.clone(), in_seconds(&cluster, 30))).unwrap();
+    cluster.ask(0, OnBehalfOf(token.clone(), OffboardUser { name: "eva".into(), by: token.to_string() })).unwrap();
+    assert!(cluster.nodes[0].view.offboarding_schedule("eva").is_none());
+}
+
+#[test]
+fn older_member_prevents_scheduling_and_receives_the_result() {
+    let mut cluster = scheduled(2);
+    let mut config = Config::clone(&cluster.nodes[1].config);
+    config.without.capabilities = [Capability::OFFBOARDING.0].into();
+    cluster.nodes[1].config = config.into();
+    cluster.reboot(1);
+    cluster.run_ms(20_000);
+    assert_eq!(cluster.alarms(0), ["offboarding_unsupported"]);
+    assert!(cluster.ask(0, in_seconds(&cluster, 600)).is_err());
+    cluster.run_ms(60_000);
+    assert_eq!((disabled(&cluster), cluster.alarms(0)), (vec![true; 2], vec![]));
+}
+
+#[test]
+fn full_schedule_accepts_only_changes_of_dates() {
+    let mut cluster = scheduled(1);
+    let other = OffboardingSchedule::clone(cluster.nodes[0].view.offboarding_schedule("eva").unwrap());
+    let others = (1..MAX_OFFBOARDINGS).map(|number| Change::put(format!("user{number}"), &other).unwrap());
+    cluster.ask(0, Write(others.collect()));
+    assert!(cluster.ask(0, ScheduleOffboarding { name: "ada".into(), ..in_seconds(&cluster, 90) }).is_err());
+    cluster.ask(0, in_seconds(&cluster, 90)).unwrap();
+}
