@@ -30,6 +30,7 @@ pub mod mail;
 pub mod members;
 pub mod names;
 pub mod nodes;
+pub mod offboarding;
 pub mod page;
 pub mod plain;
 pub mod presets;

@@ -25,6 +25,7 @@ mod logo;
 mod mail;
 pub(super) mod members;
 mod names;
+mod offboarding;
 mod password;
 mod plain;
 mod protocol_apps;

@@ -44,6 +44,11 @@ pub(super) fn parse_until_s(text: &str) -> Result<u64, String> {
     parse_age(text).map_or_else(|| parse_time_s(text, DAY_S), |age| Ok(ago_s(age)))
 }
 
+/// Parses a future time as Unix seconds. A duration starts now, and a date means the end of that day.
+pub(super) fn parse_deadline_s(text: &str) -> Result<u64, String> {
+    parse_ms(text).map_or_else(|| parse_time_s(text, DAY_S), |ms| Ok(*START_S + ms.div_ceil(1000)))
+}
+
 /// The time that has this age, in Unix seconds.
 pub(super) fn ago_s(age: Duration) -> u64 {
     START_S.saturating_sub(age.as_secs())

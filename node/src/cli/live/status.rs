@@ -269,7 +269,7 @@ async fn ask_itself(address: &str, is_behind: bool) -> Report {
 }
 
 /// The reasons and alarms whose descriptions are printed, because they name a cause or a remedy.
-const EXPLAINED: [&str; 9] = [
+const EXPLAINED: [&str; 10] = [
     "backup_failed",
     "store",
     "unconfirmed",
@@ -278,6 +278,7 @@ const EXPLAINED: [&str; 9] = [
     "no_signing_key",
     "clock_disagreement",
     "changes_missing",
+    "offboarding_unsupported",
     "role_groups",
 ];
 

@@ -124,6 +124,8 @@ pub(in crate::cli) enum UserCommand {
         #[command(flatten)]
         wait: WaitArgs,
     },
+    /// Disable a user now or on a date, and list what ended and which apps to clean up.
+    Offboard(super::offboarding::OffboardArgs),
     /// Revoke all of a user's sessions and app passwords.
     RevokeSessions {
         /// The username.
@@ -143,7 +145,8 @@ pub(in crate::cli) enum UserCommand {
     },
     /// Delete a user.
     ///
-    /// A new user with the same username gets a different subject (`sub`), so apps treat them as a different user.
+    /// A new user with the same username gets a different subject (`sub`). Apps that identify users by name or
+    /// email address may still give them the former account.
     Delete {
         /// The username.
         name: String,
@@ -437,6 +440,7 @@ impl UserCommand {
                 let done = format!("deleted user {name}");
                 change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
             }
+            UserCommand::Offboard(arguments) => arguments.run(node).await,
             UserCommand::AppPasswords(command) => command.run(node).await,
             UserCommand::Hash => hash(),
         }

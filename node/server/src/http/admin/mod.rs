@@ -28,6 +28,7 @@ mod members;
 mod names;
 pub(super) mod node_name;
 mod nodes;
+mod offboarding;
 pub(super) mod operator;
 mod page;
 mod plain;
@@ -80,6 +81,7 @@ fn declarations() -> Routes {
         .merge(plain::routes())
         .merge(users::routes())
         .merge(enrolment::routes())
+        .merge(offboarding::routes())
         .merge(groups::routes())
         .merge(names::routes())
         .merge(import::routes())

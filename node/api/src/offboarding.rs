@@ -1,0 +1,73 @@
+//! A user's offboarding, under `/api/admin/users/{name}/offboarding`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// The request body that offboards a user.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OffboardingRequest {
+    /// A future time, in Unix seconds. If absent, the user is offboarded now.
+    #[serde(default, deserialize_with = "not_null", skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "u64")]
+    pub at: Option<u64>,
+}
+
+/// Rejects `null`, which could mean either "now" or "never".
+fn not_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
+    u64::deserialize(deserializer).map(Some)
+}
+
+/// The state of a user's offboarding.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OffboardingStatus {
+    /// The pending offboarding, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scheduled: Option<ScheduledOffboarding>,
+    /// What ended, if the user was offboarded and is still disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub completed: Option<CompletedOffboarding>,
+    /// The apps in which the user may have a session or an account.
+    pub apps: Vec<OffboardingApp>,
+}
+
+/// A pending offboarding.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ScheduledOffboarding {
+    /// When access ends, in Unix seconds.
+    pub at: u64,
+    /// The actor who scheduled it.
+    pub by: String,
+}
+
+/// What an offboarding revoked.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct CompletedOffboarding {
+    /// When the user was offboarded, in Unix seconds.
+    pub at: u64,
+    /// The actor who requested or scheduled it.
+    pub by: String,
+    /// The number of browser sessions.
+    pub sessions: usize,
+    /// The number of apps that had a refresh token or the user's consent.
+    pub authorizations: usize,
+    /// The number of app passwords.
+    pub app_passwords: usize,
+    /// The number of API tokens.
+    pub api_tokens: usize,
+}
+
+/// An app in which a user may have a session or an account.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct OffboardingApp {
+    /// The client ID.
+    pub client_id: String,
+    /// The app's name.
+    pub name: String,
+    /// The app's protocol.
+    pub protocol: String,
+    /// Whether the user is known to have used the app. Not every use leaves a record.
+    pub known_use: bool,
+    /// How the app's own session ends: `notified`, `next_request`, `token_expiry` or `not_notified`.
+    pub session_end: String,
+}

@@ -1,0 +1,100 @@
+//! Offboards users, now or at a scheduled time.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+use symbolon_api::offboarding::{
+    CompletedOffboarding, OffboardingApp, OffboardingRequest, OffboardingStatus, ScheduledOffboarding,
+};
+use symbolon_core::admin::{CancelOffboarding, OffboardUser, ScheduleOffboarding};
+use symbolon_core::ask::Receipt;
+use symbolon_core::state::{AppSessionEnd, PeopleSlice};
+use symbolon_core::time::Wall;
+
+use super::routing::{Need, Routes, action};
+use super::users::meant;
+use super::{Admin, change, not_found, receipt_alone};
+use crate::http::middleware::read::{Json, Named, Params, Wait};
+use crate::http::middleware::reply::to_json;
+use crate::http::{ApiError, App};
+
+const LAST_ADMINISTRATOR: &str = "no administrator remains after the offboarding: appoint another one, if necessary with a command on a node's host";
+const UNCONFIRMED: &str =
+    "some nodes have not confirmed this change, and follow the previous schedule until they receive it";
+
+pub(super) fn routes() -> Routes {
+    Routes::new()
+        .at("/api/admin/users/{name}/offboarding")
+        .get(show, Need::VIEW, |op| {
+            op.about("Returns a user's pending or completed offboarding, and the apps to clean up.")
+                .fails(&[404])
+                .returns::<OffboardingStatus>(200)
+        })
+        .put(offboard, Need::CHANGE, |op| {
+            op.about("Disables a user now or at a scheduled time, and records what ended.")
+                .body::<OffboardingRequest>(json!({ "at": 1_932_735_600 }))
+                .fails(&[404])
+                .done()
+        })
+        .delete(cancel, Need::CHANGE, action("Cancels a user's scheduled offboarding."))
+}
+
+async fn show(State(app): State<Arc<App>>, _: Admin, Named(name): Named) -> Result<Response, ApiError> {
+    let (name, view) = (meant(&app, name), app.handle.view());
+    view.user(&name).ok_or_else(|| not_found("user", &name))?;
+    let scheduled = view.offboarding_schedule(&name);
+    let scheduled =
+        scheduled.map(|pending| ScheduledOffboarding { at: pending.at.seconds(), by: pending.by.clone() });
+    let completed = view.offboarding_record(&name).map(|record| CompletedOffboarding {
+        at: record.at.seconds(),
+        by: record.by.clone(),
+        sessions: record.sessions,
+        authorizations: record.authorizations,
+        app_passwords: record.app_passwords,
+        api_tokens: record.api_tokens,
+    });
+    let apps = Vec::from_iter(view.apps_to_clean_up(&name).into_iter().map(|app| OffboardingApp {
+        client_id: app.id.to_owned(),
+        name: app.client.name.clone(),
+        protocol: app.client.protocol().name().to_owned(),
+        known_use: app.was_used,
+        session_end: AppSessionEnd::of(app.client).name().to_owned(),
+    }));
+    Ok(to_json(OffboardingStatus { scheduled, completed, apps }).into_response())
+}
+
+async fn offboard(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+    Json(body): Json<OffboardingRequest>,
+) -> Result<Response, ApiError> {
+    let (name, by, wait) = (meant(&app, name), admin.0.clone(), wait.or_soon());
+    let ((), receipt) = match body.at.map(Wall::from_seconds) {
+        Some(at) => change(&app, admin, ScheduleOffboarding { name: name.clone(), at, by }, &wait).await?,
+        None => change(&app, admin, OffboardUser { name: name.clone(), by: by.to_string() }, &wait).await?,
+    };
+    let view = app.handle.view();
+    let is_last = view.is_last_administrator(&name, view.members_of(view.admin_group(), &PeopleSlice::after("")));
+    let warnings =
+        is_last.then(|| LAST_ADMINISTRATOR.to_owned()).into_iter().chain(body.at.and(unconfirmed(&receipt)));
+    Ok(receipt_alone(&receipt, &wait, warnings.reduce(|first, second| format!("{first}; {second}"))))
+}
+
+async fn cancel(
+    State(app): State<Arc<App>>,
+    admin: Admin,
+    Named(name): Named,
+    Params(wait): Params<Wait>,
+) -> Result<Response, ApiError> {
+    let wait = wait.or_soon();
+    let ((), receipt) = change(&app, admin, CancelOffboarding { name: meant(&app, name) }, &wait).await?;
+    Ok(receipt_alone(&receipt, &wait, unconfirmed(&receipt)))
+}
+
+fn unconfirmed(receipt: &Receipt) -> Option<String> {
+    (receipt.changed && receipt.held_by.len() < receipt.peers).then(|| UNCONFIRMED.to_owned())
+}

@@ -1,0 +1,84 @@
+//! `symbolon user offboard`.
+
+use serde_json::json;
+use symbolon_api::offboarding::{OffboardingRequest, OffboardingStatus};
+use symbolon_core::time::Wall;
+use symbolon_server::date::date_time;
+
+use super::reach::{RemoteNode, segment};
+use super::show::{self, column, field};
+use super::{WaitArgs, change, change_or, span};
+use crate::cli::Failure;
+
+#[derive(clap::Args)]
+pub(in crate::cli) struct OffboardArgs {
+    /// The username.
+    name: String,
+    /// Schedule the offboarding: a time such as 2031-03-31T17:00+02:00, a date (the end of that day), or a duration
+    /// such as 14d. Without an offset, times are in UTC.
+    #[arg(long, value_name = "TIME", value_parser = span::parse_deadline_s)]
+    at: Option<u64>,
+    /// Cancel the scheduled offboarding.
+    #[arg(long, conflicts_with = "at")]
+    cancel: bool,
+    /// Show the schedule, what ended and the apps to clean up, without changing anything.
+    #[arg(long, conflicts_with_all = ["at", "cancel", "wait", "timeout"])]
+    status: bool,
+    #[command(flatten)]
+    wait: WaitArgs,
+}
+
+impl OffboardArgs {
+    pub(super) async fn run(self, node: &RemoteNode) -> Result<(), Failure> {
+        let OffboardArgs { name, at, cancel, status, wait } = self;
+        let user = format!("/api/admin/users/{}", segment(&name));
+        let path = format!("{user}/offboarding");
+        // Both an unknown user and an older node cause a 404.
+        node.ask(("GET", &user), None).await?;
+        let current = node.ask_new_route(("GET", &path), None).await?;
+        if status {
+            return if node.json { show::json(&current.json) } else { print(&current.decode()?) };
+        }
+        if cancel {
+            let done = format!("canceled the offboarding of {name}");
+            return change_or(node, ("DELETE", &path), &wait, &done, "no offboarding is scheduled").await;
+        }
+        let done = match at {
+            Some(at) => format!("scheduled the offboarding of {name} for {}", date_time(Wall::from_seconds(at))),
+            None => format!("offboarded user {name}"),
+        };
+        change(node, ("PUT", &path), Some(&json!(OffboardingRequest { at })), &wait, &done).await?;
+        if at.is_some() || node.json {
+            return Ok(());
+        }
+        // Callers who offboard themselves can no longer read the result.
+        node.get::<OffboardingStatus>(&path).await.map_or(Ok(()), |status| print(&status))
+    }
+}
+
+fn print(status: &OffboardingStatus) -> Result<(), Failure> {
+    let event = |at: u64, by: &str| format!("{} by {}", date_time(Wall::from_seconds(at)), show::printable(by));
+    match &status.scheduled {
+        Some(pending) => show::line(&format!("Offboarding is scheduled for {}.", event(pending.at, &pending.by)))?,
+        None if status.completed.is_none() => show::line("No offboarding is scheduled.")?,
+        None => {}
+    }
+    if let Some(ended) = &status.completed {
+        show::line(&format!("Offboarded on {}.", event(ended.at, &ended.by)))?;
+        show::line(&format!(
+            "Revoked sessions: {}, app authorizations: {}, app passwords: {}, API tokens: {}.",
+            ended.sessions, ended.authorizations, ended.app_passwords, ended.api_tokens
+        ))?;
+    }
+    if status.apps.is_empty() {
+        return Ok(());
+    }
+    show::line("These apps may keep their own account or session:")?;
+    let columns = [
+        column("app", "client_id"),
+        field("protocol"),
+        column("known use", "known_use"),
+        column("session end", "session_end"),
+    ];
+    show::table(&columns, &Vec::from_iter(status.apps.iter().map(|app| json!(app))))
+}
