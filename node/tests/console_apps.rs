@@ -382,7 +382,7 @@ async fn the_page_of_an_app_tells_who_is_signed_in_there_and_ends_each() {
     }
     assert!(page.contains("<a href=\"#people\">2</a>") && page.contains("Last sign-in"), "{page}");
     let list = html(&alice.get("/ui/apps").await.expect(200));
-    assert!(list.contains("<td class=\"num m0\">2</td>"), "{list}");
+    assert!(list.contains("/ui/access/apps/wiki\">All users can use this app."), "{list}");
 
     let ended = alice.post("/ui/apps/wiki/people", &[("end", "bob")]).await.expect(303);
     let page = html(&alice.get(ended.header("location")).await.expect(200));

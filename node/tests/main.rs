@@ -5,6 +5,7 @@ mod common;
 #[path = "../../core/tests/software_key/mod.rs"]
 mod software_key;
 
+mod access_review;
 mod acme;
 mod admin_api;
 mod admin_cli;

@@ -134,6 +134,12 @@ impl Zone {
         Ok(start_ms(midnight_s)..=start_ms(midnight_s + DAY_S) - 1)
     }
 
+    /// Parses a local time such as `2026-12-17T17:00`. A repeated time means its first occurrence.
+    pub(crate) fn parse_local(&self, text: &str) -> Option<Wall> {
+        let local = jiff::civil::DateTime::strptime("%Y-%m-%dT%H:%M", text).ok()?;
+        u64::try_from(self.0.to_timestamp(local).ok()?.as_millisecond()).ok().map(Wall)
+    }
+
     fn offset_s(&self, at: Wall) -> i64 {
         self.0.to_offset(timestamp(at)).seconds().into()
     }

@@ -347,13 +347,27 @@ texts! {
     person_edit: PersonEdit {
         title(name), name, given_name, family_name, email, confirmed, confirmed_help, phone_number, locale, locale_help
     }
+    access_review: AccessReview {
+        title, apps, roles, offboardings, export, apps_lead, app_lead, roles_lead, offboardings_lead, rule,
+        requires_second_factor, reason, open_to_all, member_of(groups), needs_second_factor, withheld, token,
+        expires(time), ends(time, actor), empty, continued
+    }
+    offboarding: Offboarding {
+        button, title(name), lead, now, later, time, time_help(zone), invalid_time, schedule, scheduled(time,
+        actor), not_scheduled, change, cancel, cancel_title(name), cancel_lead, ended, completed(time, actor),
+        authorizations, app_passwords, cleanup, cleanup_lead, app_session, was_used, notified, next_request,
+        token_expiry, not_notified, audit_done(person), audit_due(person), audit_scheduled(person, time),
+        audit_canceled(person),
+        audit_field
+    }
     person_questions: PersonQuestions {
         cancel, last_administrator, out, undone, final_end, make_link, link(name), link_lead, link_end, invite(name),
         invite_lead, disable(name), nothing_lost, disable_now, enable(name), enable_lead, enable_now, delete(name),
         delete_lead, delete_name(user), delete_now, sessions(name), sessions_end, sessions_now, factors(name),
         factors_lead, factors_end, factors_now, administrator(name), administrator_lead, administrator_now,
         helper(name), helper_lead, helper_now,
-        dismiss(name), dismiss_lead, dismiss_now
+        dismiss(name), dismiss_lead, dismiss_now,
+        apps_keep_sessions(apps), disable_end, delete_external, factors_required, factors_only_method
     }
     cluster: Cluster {
         only_here(address, listen, example), alone(node), both_same, all_same(count), reaches_nobody(node), one_cut_off(node), two_cut_off(node, other),
@@ -541,7 +555,7 @@ texts! {
     }
     app_list: AppList {
         lead, connect, find, kind, all_kinds, show, app, proof, created, count(count), none, none_lead,
-        no_such_kind, no_match(typed), no_match_lead, show_all, pages, page(number, count), before, next, people, last_sign_in
+        no_such_kind, no_match(typed), no_match_lead, show_all, pages, page(number, count), before, next, last_sign_in
     }
     new_app: NewApp {
         title, lead, find, no_recipe(typed), other, other_lead, other_go, catalog, connect(app), name, name_help, address,

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 use symbolon_api::api_tokens::NewApiToken;
 use symbolon_core::admin::{RevokeApiToken, TransferApiToken};
 use symbolon_core::ask::Actor;
-use symbolon_core::state::{ApiToken, Permission, TokenGrant, TokenRole, TokenStatus, View};
+use symbolon_core::state::{ApiToken, RoleStatus, TokenGrant, TokenRole, TokenStatus, View};
 
 use super::Console;
 use super::frame::{Frame, Here};
@@ -100,7 +100,7 @@ impl NewPage<'_> {
 }
 
 /// The label and the explanation of a role.
-fn role_texts(texts: &Texts, role: TokenRole) -> (Words<'_>, Words<'_>) {
+pub(super) fn role_texts(texts: &Texts, role: TokenRole) -> (Words<'_>, Words<'_>) {
     let text = &texts.api_tokens;
     match role {
         TokenRole::Admin => (text.admin(), text.admin_help()),
@@ -110,7 +110,7 @@ fn role_texts(texts: &Texts, role: TokenRole) -> (Words<'_>, Words<'_>) {
 }
 
 /// The label and the explanation of a grant.
-fn grant_texts(texts: &Texts, grant: TokenGrant) -> (Words<'_>, Words<'_>) {
+pub(super) fn grant_texts(texts: &Texts, grant: TokenGrant) -> (Words<'_>, Words<'_>) {
     let text = &texts.api_tokens;
     match grant {
         TokenGrant::Nodes => (text.nodes(), text.nodes_help()),
@@ -121,10 +121,9 @@ fn grant_texts(texts: &Texts, grant: TokenGrant) -> (Words<'_>, Words<'_>) {
 
 fn row<'a>(console: &'a Console, view: &View, id: &'a str, token: &'a ApiToken) -> Option<TokenRow<'a>> {
     let (texts, status) = (&*console.app.text, view.token_status(id, console.app.now())?);
-    let typical = if token.role == TokenRole::HelpDesk { Permission::CreateLinks } else { Permission::View };
     let text = &texts.api_tokens;
     let badge = match status {
-        TokenStatus::Active if view.token_access(id)?.check(typical).is_err() => ("warn", text.limited()),
+        TokenStatus::Active if view.token_role_status(id) == RoleStatus::Limited => ("warn", text.limited()),
         TokenStatus::Active => ("ok", text.active()),
         TokenStatus::Expired => ("off", text.expired()),
         TokenStatus::Revoked => ("off", text.revoked()),

@@ -24,6 +24,7 @@ pub(in crate::http) enum Here {
     Apps,
     People,
     Groups,
+    Access,
     Nodes,
     Audit,
     Settings,

@@ -71,11 +71,13 @@ struct GroupMemberRow<'a> {
     page: String,
     name: &'a str,
     login_name: &'a str,
+    is_disabled: bool,
 }
 
 impl<'a> GroupMemberRow<'a> {
     fn of(view: &'a View, login_name: &'a str) -> GroupMemberRow<'a> {
-        GroupMemberRow { page: page_of(login_name), name: called(view, login_name), login_name }
+        let is_disabled = view.user(login_name).is_some_and(|user| user.is_disabled);
+        GroupMemberRow { page: page_of(login_name), name: called(view, login_name), login_name, is_disabled }
     }
 }
 

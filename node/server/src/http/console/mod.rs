@@ -4,6 +4,7 @@
 
 #![allow(clippy::result_large_err, reason = "the error is the page that a browser gets instead, once for a request")]
 
+mod access_review;
 mod address;
 mod advanced;
 mod api_tokens;
@@ -74,6 +75,7 @@ pub(super) fn routes() -> Routes {
         .merge(group::routes())
         .merge(rename::routes())
         .merge(apps::routes())
+        .merge(access_review::routes())
         .merge(my_apps::routes())
         .into_inner()
 }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use symbolon_core::admin::{EditClient, Editable, Precondition, SetDenial};
 use symbolon_core::ask::{Actor, Receipt};
 use symbolon_core::mutants::{self, Mutant};
-use symbolon_core::state::{Client, DenialReason, Group, View};
+use symbolon_core::state::{Client, DenialReason, Group, Member, View};
 
 use super::delete::further;
 use super::new::Problems;
@@ -120,6 +120,16 @@ impl AccessPage<'_> {
     fn maker(&self, group: &str) -> String {
         self.frame.at(&format!("/ui/groups?name={}#new", url_safe(group)))
     }
+}
+
+/// An app's access rule, including its requirement of a second factor.
+pub(in crate::http::console) fn rule_in_words(view: &View, text: &Texts, id: &str) -> Words<'static> {
+    if view.is_suspended(Client::COLLECTION, id) {
+        return text.app_access.nobody_may().into_owned();
+    }
+    let rule = AccessSummary::of(view, id);
+    let second_factor = rule.needs_second_factor.then(|| text.access_review.requires_second_factor());
+    Words::joined([rule.in_words(text)].into_iter().chain(second_factor), " ")
 }
 
 impl AccessSummary {

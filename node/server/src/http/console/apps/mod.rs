@@ -28,7 +28,7 @@ use axum::response::Response;
 use symbolon_core::state::{AppProtocol, Client, View};
 use symbolon_core::time::Wall;
 
-pub(super) use self::access::set_denial;
+pub(super) use self::access::{rule_in_words, set_denial};
 use self::start::{place, segment};
 use super::frame::{Frame, Here};
 use super::{Console, parameter};
@@ -183,9 +183,9 @@ impl AppKind {
         let may = |grant: &str| client.grants.contains(grant);
         match (may("authorization_code"), may(DEVICE_CODE), client.is_confidential()) {
             (false, true, _) => AppKind::Device,
-            (false, false, true) => AppKind::Service,
+            _ if client.is_service() => AppKind::Service,
             (_, _, false) => AppKind::Public,
-            (true, _, true) => AppKind::Web,
+            (_, _, true) => AppKind::Web,
         }
     }
 
@@ -262,8 +262,8 @@ struct AppRow<'a> {
     icon: AppIcon,
     kind: AppKind,
     client: &'a Client,
-    /// How many people use it.
-    people: usize,
+    /// The access rule. A service has no users.
+    rule: Option<Words<'a>>,
     /// The time of the latest sign-in at the app.
     latest: Option<Wall>,
     is_out_of_use: bool,
@@ -308,13 +308,13 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
     apps.more.extend(kind.map(|kind| ("kind", kind.name().to_owned())));
     console.app.uses.begun(&console.app).await;
     let uses = console.app.uses.with(&console.app, &view, |index| {
-        let use_of = |(id, _): &(&Arc<str>, &Client)| (index.count(&[id]), index.latest(&[id]));
+        let use_of = |(id, _): &(&Arc<str>, &Client)| index.latest(&[id]);
         apps.shown.iter().map(use_of).collect::<Vec<_>>()
     });
     let has_uses = uses.is_some();
     let mut uses = uses.unwrap_or_default().into_iter();
     let apps = apps.map(|(id, client)| {
-        let (people, latest) = uses.next().unwrap_or_default();
+        let latest = uses.next().unwrap_or_default();
         let start = client.protocol_urls().next().cloned().or_else(|| start_of(id, client, &view.issuer_for(client)));
         let place = start.map_or_else(|| id.to_string(), |start| place(&start).to_owned());
         let is_out_of_use = access::AccessSummary::of(&view, id).is_for_nobody();
@@ -326,7 +326,7 @@ async fn list(console: Console, RawQuery(query): RawQuery) -> Response {
             icon,
             kind: AppKind::of(client),
             client,
-            people,
+            rule: (!client.is_service()).then(|| rule_in_words(&view, &console.app.text, id)),
             latest,
             is_out_of_use,
         }

@@ -112,7 +112,7 @@ impl Teller<'_> {
             Value::String(value) => text.quoted(value),
             Value::Array(items) if items.is_empty() => text.none(),
             Value::Array(items) => Words::joined(items.iter().map(|item| self.value(field, item)), ", "),
-            other => match other.as_u64().filter(|_| field == "expires") {
+            other => match other.as_u64().filter(|_| matches!(field, "expires" | "offboarding")) {
                 Some(seconds) => Words::of(&date_time(Wall(seconds.saturating_mul(1000)))),
                 None => Words::of(&other.to_string()),
             },
@@ -136,6 +136,7 @@ impl Teller<'_> {
             ("users", "email_verified") => user.confirmed(),
             ("users", "phone_number") => user.phone_number(),
             ("users", "locale") => user.locale(),
+            ("users", "offboarding") => self.text.offboarding.audit_field(),
             ("users", "pending_email") => text.pending_email(),
             ("users", "authenticator") => text.authenticator(),
             ("users", "recovery_codes") => text.recovery_codes(),

@@ -387,7 +387,7 @@ impl Teller<'_> {
         (is_named && is_proven).then(|| app().map_or(self.view.user_name(deed.subject), |app| &app.name).to_owned())
     }
 
-    fn actor(&self, actor: &str) -> String {
+    pub(super) fn actor(&self, actor: &str) -> String {
         match actor.split_once(' ') {
             Some(("user", name)) => self.view.user_name(name).to_owned(),
             Some(("node", name)) => name.to_owned(),

@@ -16,6 +16,7 @@ mod invite;
 mod link;
 mod list;
 mod meant;
+mod offboarding;
 mod question;
 mod show;
 pub(super) mod why;
@@ -35,6 +36,7 @@ use crate::i18n::Words;
 pub use self::export::users_csv;
 pub(in crate::http) use self::index::Searches;
 pub(super) use self::meant::{UserMatch, meant};
+pub(super) use self::offboarding::actor_name;
 
 pub(super) fn routes() -> Routes {
     Routes::new()
@@ -62,6 +64,10 @@ pub(super) fn routes() -> Routes {
         .route(
             "/ui/people/{name}/enrollment-link",
             get(enrolment::ask, Need::VIEW.fresh()).post(enrolment::make, Need::CHANGE.fresh()),
+        )
+        .route(
+            "/ui/people/{name}/offboard",
+            get(offboarding::ask, Need::VIEW).post(offboarding::submit, Need::CHANGE),
         )
         .route("/ui/people/{name}/{act}", get(question::ask, Need::VIEW).post(question::carry_out, Need::CHANGE))
 }

@@ -5,24 +5,30 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use symbolon_core::admin::{DeleteUser, Editable, EndSessions, ResetFactors, SetDisabled, SetMembership};
-use symbolon_core::state::View;
+use symbolon_core::admin::{
+    CancelOffboarding, DeleteUser, Editable, EndSessions, ResetFactors, SetDisabled, SetMembership,
+};
+use symbolon_core::state::{AppSessionEnd, View};
 
 use super::super::Console;
 use super::super::frame::Here;
 use super::super::question::QuestionPage;
-use super::{below, called, exposure_warning, nobody, page_of};
+use super::{below, called, exposure_warning, nobody, offboarding, page_of};
 use crate::http::admin::Admin;
 use crate::http::edit_form::{self, Edit, Snapshot};
 use crate::http::login::people::{again, render};
 use crate::http::middleware::read::{self, Named, Wait};
 use crate::i18n::Words;
 
+/// The most apps that a confirmation names.
+const MAX_NAMED_APPS: usize = 10;
+
 /// What an administrator can do to a person by one button.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     Disable,
     Enable,
+    CancelOffboarding,
     Delete,
     EndSessions,
     ResetFactors,
@@ -33,9 +39,10 @@ enum Act {
 }
 
 /// The actions, by the last segment of their URL.
-const ACTS: [(&str, Act); 8] = [
+const ACTS: [(&str, Act); 9] = [
     ("disable", Act::Disable),
     ("enable", Act::Enable),
+    ("cancel-offboarding", Act::CancelOffboarding),
     ("delete", Act::Delete),
     ("sessions", Act::EndSessions),
     ("factors", Act::ResetFactors),
@@ -54,8 +61,10 @@ impl Act {
         let view = console.view();
         match self {
             Act::MakeAdministrator | Act::MakeHelper | Act::ResetFactors => console.must_be_fresh(),
-            Act::Enable if view.has_role(user) => console.must_be_fresh(),
-            Act::Disable | Act::Enable | Act::Delete | Act::EndSessions | Act::Dismiss => Ok(()),
+            Act::Enable | Act::CancelOffboarding if view.has_role(user) => console.must_be_fresh(),
+            Act::Disable | Act::Enable | Act::CancelOffboarding | Act::Delete | Act::EndSessions | Act::Dismiss => {
+                Ok(())
+            }
         }
     }
 
@@ -67,18 +76,46 @@ impl Act {
         user: &str,
     ) -> (Words<'a>, Vec<Words<'a>>, Words<'a>, Words<'a>) {
         let (text, name) = (&console.app.text.person_questions, called(view, user));
+        let signed_out_and =
+            |more: Vec<Words<'a>>| Vec::from_iter(sign_out_effects(console, view, user).into_iter().chain(more));
+        let schedule = offboarding::schedule_note(console, view, user);
         match self {
-            Act::Disable => {
-                (text.disable(name), vec![text.out(), text.nothing_lost()], text.undone(), text.disable_now())
+            Act::Disable => (
+                text.disable(name),
+                signed_out_and(vec![text.nothing_lost()]),
+                text.disable_end(),
+                text.disable_now(),
+            ),
+            Act::Enable => {
+                let points = [text.enable_lead()].into_iter().chain(schedule).collect();
+                (text.enable(name), points, text.undone(), text.enable_now())
             }
-            Act::Enable => (text.enable(name), vec![text.enable_lead()], text.undone(), text.enable_now()),
+            Act::CancelOffboarding => {
+                let own = &console.app.text.offboarding;
+                let mut points = vec![schedule.unwrap_or_else(|| own.not_scheduled())];
+                points.extend((!view.pinned.is_empty()).then(|| own.cancel_lead()));
+                (own.cancel_title(name), points, text.undone(), own.cancel())
+            }
             Act::Delete => {
-                let points = vec![text.out(), text.delete_lead(), text.delete_name(view.user_name(user))];
+                let mut points = signed_out_and(vec![text.delete_lead(), text.delete_name(view.user_name(user))]);
+                let is_external = super::is_in_directory(view, user) || !view.upstream_identities(user).is_empty();
+                points.extend(is_external.then(|| text.delete_external()));
                 (text.delete(name), points, text.final_end(), text.delete_now())
             }
-            Act::EndSessions => (text.sessions(name), vec![text.out()], text.sessions_end(), text.sessions_now()),
+            Act::EndSessions => {
+                (text.sessions(name), signed_out_and(Vec::new()), text.sessions_end(), text.sessions_now())
+            }
             Act::ResetFactors => {
-                (text.factors(name), vec![text.factors_lead(), text.out()], text.factors_end(), text.factors_now())
+                let mut points = vec![text.factors_lead()];
+                let has_first_factor = view.credential(user).is_some() || !view.upstream_identities(user).is_empty();
+                points.extend((!has_first_factor).then(|| text.factors_only_method()));
+                points.push(if view.requires_two_factors(user) {
+                    text.factors_required()
+                } else {
+                    text.factors_end()
+                });
+                points.extend(sign_out_effects(console, view, user));
+                (text.factors(name), points, text.final_end(), text.factors_now())
             }
             Act::MakeAdministrator => {
                 (text.administrator(name), vec![text.administrator_lead()], text.undone(), text.administrator_now())
@@ -100,6 +137,9 @@ impl Act {
 
     /// What the administrator confirms: this user, with or without the warning about their credentials.
     fn snapshot(self, view: &View, user: &str) -> Snapshot {
+        if self == Act::CancelOffboarding {
+            return offboarding::snapshot(view, user);
+        }
         Snapshot::of_user(view, user).assuming("exposed", self.accepts_exposure(view, user))
     }
 
@@ -109,11 +149,21 @@ impl Act {
     }
 }
 
-/// Whether nobody but this person administers the cluster.
-fn is_last_administrator(console: &Console, view: &View, name: &str) -> bool {
-    let may = |name: &&str| view.user(name).is_some_and(|user| !user.is_disabled);
-    let all = console.app.searches.members(&console.app, view, view.admin_group(), "");
-    view.is_admin(name) && all.filter(may).all(|other| other == name)
+pub(super) fn last_administrator_warning<'a>(console: &'a Console, view: &View, user: &str) -> Option<Words<'a>> {
+    let members = console.app.searches.members(&console.app, view, view.admin_group(), "");
+    view.is_last_administrator(user, members).then(|| console.app.text.person_questions.last_administrator())
+}
+
+/// What revoking a user's sessions ends, and the apps in which it may not.
+pub(super) fn sign_out_effects<'a>(console: &'a Console, view: &View, user: &str) -> Vec<Words<'a>> {
+    let (text, mut apps) = (&console.app.text, view.apps_to_clean_up(user));
+    apps.retain(|app| {
+        matches!(AppSessionEnd::of(app.client), AppSessionEnd::NotNotified | AppSessionEnd::TokenExpiry)
+    });
+    let names = Words::joined(apps.iter().take(MAX_NAMED_APPS).map(|app| Words::of(&app.client.name)), ", ");
+    let more = (apps.len() > MAX_NAMED_APPS).then(|| text.people.more_groups(apps.len() - MAX_NAMED_APPS));
+    let kept = text.person_questions.apps_keep_sessions(Words::joined([names].into_iter().chain(more), " "));
+    [text.person_questions.out()].into_iter().chain((!apps.is_empty()).then_some(kept)).collect()
 }
 
 fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl Template, Response> {
@@ -125,8 +175,10 @@ fn page(console: &Console, user: &str, act: Act, problem: String) -> Result<impl
     if matches!(act, Act::Disable | Act::Delete) {
         points.extend(super::super::api_tokens::owner_warning(console, &view, user));
     }
-    if act.shuts_out() && is_last_administrator(console, &view, user) {
-        points.insert(0, console.app.text.person_questions.last_administrator());
+    if act.shuts_out()
+        && let Some(warning) = last_administrator_warning(console, &view, user)
+    {
+        points.insert(0, warning);
     }
     let name = ACTS.iter().find(|(_, known)| *known == act).map_or("", |(name, _)| name);
     let site = console.app.site();
@@ -171,6 +223,7 @@ async fn save(console: &Console, name: &str, act: Act, edit: Arc<Edit>) -> Resul
     let done = match act {
         Act::Disable => console.save_with(&edit, admin, SetDisabled { name: user, disabled: true }, &wait).await,
         Act::Enable => console.save_with(&edit, admin, SetDisabled { name: user, disabled: false }, &wait).await,
+        Act::CancelOffboarding => console.save_with(&edit, admin, CancelOffboarding { name: user }, &wait).await,
         Act::Delete => console.save_with(&edit, admin, DeleteUser { name: user }, &wait).await,
         Act::EndSessions => console.save_with(&edit, admin, EndSessions { user }, &wait).await,
         Act::ResetFactors => console.save_with(&edit, admin, ResetFactors { name: user }, &wait).await,

@@ -14,6 +14,7 @@ use super::super::apps::UsableApps;
 use super::super::claims::{self, ClaimList};
 use super::super::frame::{Frame, Here};
 use super::list::PROPOSED_GROUPS;
+use super::offboarding::OffboardingSummary;
 use super::{
     below, called, exposure_warning, help, is_in_directory, nobody, page_of, question_of, resets, ways_in, why,
 };
@@ -47,6 +48,9 @@ struct PersonPage<'a> {
     locked_out: Option<Words<'a>>,
     is_in_directory: bool,
     has_factors: bool,
+    /// Whether the user can set up a required second factor only with an enrollment link.
+    needs_enrollment_link: bool,
+    offboarding: OffboardingSummary<'a>,
     /// Whether a lesser role could have chosen a credential that no administrator has accepted.
     exposure_warning: Option<Words<'a>>,
     has_withheld_role: bool,
@@ -102,6 +106,8 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
         ways_in: ways_in(console, view, login_name),
         is_in_directory: is_in_directory(view, login_name),
         has_factors: view.has_second_factor(login_name) || !view.passkeys(login_name).is_empty(),
+        needs_enrollment_link: view.enrolment(login_name, console.app.now()).is_some_and(|it| it.needs_link()),
+        offboarding: OffboardingSummary::of(console, view, login_name),
         exposure_warning: view
             .withholds_role(login_name, view.admin_group())
             .then(|| exposure_warning(console, view, login_name)),
