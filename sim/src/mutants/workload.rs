@@ -132,6 +132,9 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("stale-form-overwrites", Core(StaleFormOverwrites), ByTurmoilSeeds(679))
         .does("A form saves all its fields, and undoes the changes made while it was open.")
         .breaks(DURABILITY),
+    bug("offboarding-keeps-schedule", Core(OffboardingKeepsSchedule), ByTurmoilSeeds(1))
+        .does("A completed offboarding stays scheduled, and disables the user again after they are enabled.")
+        .breaks(DURABILITY),
     bug("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(19))
         .does("A token without grants changes the ownership records of administrators.")
         .breaks(AUTHORITY),

@@ -56,6 +56,8 @@ procedures! {
     "connect-realm" "an app uses the URLs of a Keycloak realm",
     "troubleshoot-app" "an administrator finds out why sign-ins fail",
     "manage-user" "an administrator manages a user and a group in the console",
+    "offboard-user" "an administrator schedules, cancels and carries out an offboarding",
+    "review-access" "an administrator reviews who can use an app and who has a role",
     "manage-objects" "a script creates, reads and deletes objects",
     "manage-settings" "an administrator tests and saves settings",
     "inspect-cluster" "an administrator reads the status and the audit log",

@@ -1,6 +1,7 @@
 //! Administrators manage users and groups.
 
 use symbolon_core::admin::*;
+use symbolon_core::ask::Actor;
 
 use super::admin::Admin;
 use super::sessions::PASSWORD;
@@ -12,6 +13,7 @@ pub(super) const OPERATIONS: &[Operation] = &[
         .users(LOCAL_USERS),
     operation("delete-user", 1, "CALLER deletes USER", |cx| Box::pin(delete(cx))).users(LOCAL_USERS),
     operation("disable-user", 2, "CALLER disables or enables USER", |cx| Box::pin(disable(cx))).users(USERS),
+    operation("offboard-now", 1, "CALLER offboards USER", |cx| Box::pin(offboard(cx))).users(USERS),
     operation("set-password", 1, "CALLER sets USER's password", |cx| Box::pin(set_password(cx))).users(LOCAL_USERS),
     operation("end-sessions", 2, "CALLER signs USER out everywhere", |cx| Box::pin(end_sessions(cx))).users(USERS),
     operation("rename-user", 1, "CALLER renames USER", |cx| Box::pin(rename(cx))).users(LOCAL_USERS),
@@ -104,6 +106,14 @@ async fn disable(cx: &Client) -> Outcome {
     let request = admin.request().changes(is_disabled(user), disabled).revokes(ended);
     let request = request.may_revoke([account(user), app_passwords(user)].into_iter().filter(|_| !disabled));
     request.send(admin.change(SetDisabled { name: user.into(), disabled }, route)).await
+}
+
+async fn offboard(cx: &Client) -> Outcome {
+    let (admin, user) = (cx.admin().await?, cx.user);
+    let route = api(format!("PUT users/{user}/offboarding"), json!({})).or_page(format!("people/{user}/offboard"));
+    let request = admin.request().changes(is_disabled(user), true).revokes(signed_out(user)).revokes([account(user)]);
+    let question = |actor: Actor| OffboardUser { name: user.into(), by: actor.to_string() };
+    request.send(admin.call(question, route)).await.map(drop)
 }
 
 pub(super) async fn set_password(cx: &Client) -> Outcome {
