@@ -9,8 +9,8 @@ use crate::state::{
     Enrolments, Exposure, FactorResets, FormerSubjects, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret,
     InvitationUse, Kind, McpServerMark, Member, Membership, Namespace, ObjectKind, OffboardingRecord,
     OffboardingSchedule, Origin, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes, RoleGroups,
-    SamlCertificate, Scope, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner, SubjectSalt,
-    TotpKey, UpstreamIdentity, UserInvitation, Value, View, status,
+    SamlCertificate, Scope, SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner,
+    SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, Value, View, status,
 };
 
 /// The fields for the current name of a user and of a group.
@@ -35,6 +35,7 @@ const INTERNAL: &[Collection] = &[
     OffboardingRecord::COLLECTION,
     Origin::COLLECTION,
     PasskeyHandle::COLLECTION,
+    SentInvitation::COLLECTION,
     SharedSecrets::COLLECTION,
     SubjectOwner::COLLECTION,
     SubjectSalt::COLLECTION,

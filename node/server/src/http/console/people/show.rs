@@ -113,7 +113,7 @@ async fn page<'a>(console: &'a Console, view: &'a View, login_name: &'a str, que
             .then(|| exposure_warning(console, view, login_name)),
         has_withheld_role: view.has_withheld_role(login_name),
         resets: resets(console, view, login_name),
-        last_sign_in: view.last_sign_in(login_name).map(|at| frame.time(at)),
+        last_sign_in: view.last_recorded_sign_in(login_name).map(|at| frame.time(at)),
         password_changed: view.credential(login_name).map(|credential| frame.time(credential.changed)),
         imported_hash: foreign_hash::scheme_of(view, login_name).map(|scheme| scheme.name()),
         changed: view.written(Profile::COLLECTION, login_name).map(|at| frame.time(at)),
