@@ -168,6 +168,9 @@ fn of_cluster(cell: &CellId, value: &Value) -> Option<Fields> {
             object.public("expires", json!(value.read::<SamlCertificate>()?.expires.seconds()))
         }
         StoredSection::COLLECTION => of_section(object, value.read()?),
+        SiteLogo::COLLECTION if &*cell.id == SiteLogo::DARK_ID => {
+            Fields::of(StoredSection::NAME, SiteLogo::ID).secret("dark_logo", value.raw())
+        }
         SiteLogo::COLLECTION => Fields::of(StoredSection::NAME, &cell.id).secret("logo", value.raw()),
         Ownership::COLLECTION => {
             let (kind, key, configuration) = Ownership::parse(&cell.id)?;
