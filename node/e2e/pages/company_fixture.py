@@ -106,7 +106,7 @@ class Employee(Person):
     def export(self) -> list[dict[str, str]]:
         """Downloads the page's CSV file."""
         with self.page.expect_download() as download:
-            self.page.locator("a, button").filter(has_text="CSV").first.click()
+            self.press("Export CSV")
         with open(download.value.path(), encoding="utf-8-sig", newline="") as file:
             return list(csv.DictReader(file))
 

@@ -235,7 +235,7 @@ def use_all_protocols(company: Company, admin: Employee) -> None:
     eva.look("app-password")
     wait_until(lambda: bind(company) == 0, "LDAP accepts the app password")
     eva.visit("account")
-    expect(eva.page.locator("input#email:visible, details:has(#email)")).to_have_count(0)
+    expect(eva.page.locator("#email")).to_have_count(0)
     wait_until(lambda: any(eva.name in mail["to"] for mail in list(company.post.mails.queue)), "Eva is notified")
 
 
@@ -246,7 +246,7 @@ def change_many_users(company: Company, admin: Employee) -> None:
     admin.see("vpn")
     admin.visit("people?group=Engineering")
     assert {row["username"] for row in admin.export()} == ENGINEERS
-    admin.page.get_by_label("Action").select_option(label="Add to group")
+    admin.page.get_by_label("Action", exact=True).select_option(label="Add to group")
     admin.fill("Group name", "vpn")
     admin.press("Apply to all results")
     admin.look("bulk-confirm")
