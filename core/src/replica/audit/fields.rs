@@ -19,7 +19,7 @@ pub(super) const NAMES: [&str; 2] = ["username", "group_name"];
 /// Separates the parts of a cell's ID.
 const SEPARATOR: char = '\u{1f}';
 
-/// Indexes, revocation marks, and parts of credentials whose main cell changes with them.
+/// Indexes, status records, revocation marks, and parts of credentials whose main cell changes with them.
 const INTERNAL: &[Collection] = &[
     AliasOwner::COLLECTION,
     AppOrigin::COLLECTION,
@@ -171,7 +171,10 @@ fn of_cluster(cell: &CellId, value: &Value) -> Option<Fields> {
         SiteLogo::COLLECTION if &*cell.id == SiteLogo::DARK_ID => {
             Fields::of(StoredSection::NAME, SiteLogo::ID).secret("dark_logo", value.raw())
         }
-        SiteLogo::COLLECTION => Fields::of(StoredSection::NAME, &cell.id).secret("logo", value.raw()),
+        SiteLogo::COLLECTION => {
+            let field = if &*cell.id == SiteLogo::DARK_ID { "dark_logo" } else { "logo" };
+            Fields::of(StoredSection::NAME, SiteLogo::ID).secret(field, value.raw())
+        }
         Ownership::COLLECTION => {
             let (kind, key, configuration) = Ownership::parse(&cell.id)?;
             Fields::of(collection_of(kind), key).public("managed_by", json!(configuration))
