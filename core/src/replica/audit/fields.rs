@@ -168,9 +168,6 @@ fn of_cluster(cell: &CellId, value: &Value) -> Option<Fields> {
             object.public("expires", json!(value.read::<SamlCertificate>()?.expires.seconds()))
         }
         StoredSection::COLLECTION => of_section(object, value.read()?),
-        SiteLogo::COLLECTION if &*cell.id == SiteLogo::DARK_ID => {
-            Fields::of(StoredSection::NAME, SiteLogo::ID).secret("dark_logo", value.raw())
-        }
         SiteLogo::COLLECTION => {
             let field = if &*cell.id == SiteLogo::DARK_ID { "dark_logo" } else { "logo" };
             Fields::of(StoredSection::NAME, SiteLogo::ID).secret(field, value.raw())
