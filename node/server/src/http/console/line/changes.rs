@@ -126,6 +126,7 @@ impl Teller<'_> {
             (_, "name" | "group_name") => user.name(),
             (_, "description") => self.text.groups.description(),
             (_, "logo") => self.text.logo.label(),
+            (_, "dark_logo") => self.text.settings_site.dark_logo(),
             (_, "password") => text.password(),
             (_, "client_secret") => text.client_secret(),
             (_, "managed_by") => text.managed_by(),
