@@ -117,6 +117,9 @@ async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differe
         alice.upload("/ui/import", &[("update", "yes")], &format!("username,{refused}\n")).await.expect(400);
     }
 
+    import(&mut alice, "username,email\ntom,tom@example.org\n").await;
+    alice.upload("/ui/import", &[("update", "yes")], "email,disabled\ntom@example.org,yes\n").await.expect(400);
+
     let file = "username,name,groups\neva,Eva,crew\nivo,Ivo Berg,\numa,Uma,crew\n";
     let preview = html(&alice.upload("/ui/import", &[("update", "yes")], file).await.expect(200));
     world.json("PATCH", "/api/admin/users/ivo", Some(json!({ "name": "Ivo Lund" }))).await.expect(204);

@@ -81,7 +81,9 @@ impl BulkEdit {
         let (old, new) = (json!(user.profile), json!(new));
         profile.retain(|field, _| old[field] != new[field]);
         let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect();
-        let disabled = (disabled && !user.is_disabled).then_some(true);
+        // A configuration can lift its own restriction, so this one is written too.
+        let is_settled = user.is_disabled && !view.is_restricted_by_apply(crate::state::status::USERS, name);
+        let disabled = (disabled && !is_settled).then_some(true);
         let mut edit = BulkEdit { profile, before, disabled, ..BulkEdit::default() };
         if let Some(groups) = groups {
             let wanted: BTreeSet<String> = groups.iter().map(|group| view.group_key(group).to_owned()).collect();

@@ -120,6 +120,7 @@ pub(super) fn is_restricted_by_administrator(draft: &Draft<'_>) -> bool {
     (state.is_denied(status::USERS, key) && !draft.may_lift(status::USERS, key))
         || !draft.record.granted.is_subset(&state.groups_of(key).map(str::to_owned).collect())
         || state.denials_of(user.sub).any(is_manual)
+        || state.offboarding_schedule(key).is_some()
 }
 
 pub(super) fn set_disabled(draft: &mut Draft<'_>, disabled: bool) -> Drafted {

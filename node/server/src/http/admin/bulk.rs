@@ -119,6 +119,10 @@ async fn plan_route(
 pub(in crate::http) async fn plan(app: &App, rows: Vec<UpdateRow>) -> Result<Vec<PlannedRow>, ApiError> {
     let view = current_view(app)?;
     let compare = move |row: UpdateRow| {
+        if view.find_user(&row.name).is_none() && view.is_address_in_use(&row.name) {
+            let error = Some(reason("this email address is unverified or shared: identify the user by username"));
+            return PlannedRow { username: Some(row.name), error, ..PlannedRow::default() };
+        }
         let Some(name) = view.find_user(&row.name) else { return PlannedRow::default() };
         let refused =
             |refusal: Refusal| PlannedRow { error: Some(reason(&refusal.to_string())), ..PlannedRow::default() };
