@@ -33,6 +33,7 @@ fn acquainted() -> (Cluster, Gossip) {
 fn says(view: &View, number: u64) -> Message {
     let own = view.nodes.get(&view.identity.node).expect("a node has a record");
     Message {
+        audit_stored: u64::MAX,
         number,
         your_incarnation: view.identity.incarnation,
         changes: view.cells.vector().iter().collect(),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::MAX_CLOCK_CORRECTION;
 use crate::crdt::{Digest, Incarnation, NodeId};
 use crate::mutants::{self, Mutant};
-use crate::state::{Capability, View};
+use crate::state::{Activity, Capability, View};
 use crate::time::{Tick, Wall};
 use crate::wire::audit_copy::AuditKey;
 
@@ -63,7 +63,7 @@ pub struct Repair {
 impl Repair {
     /// Whether to look for added rows, and to compare from `position`.
     pub fn is_due(&mut self, view: &View, peer: NodeId, now: Tick) -> bool {
-        if !view.is_caught_up || !is_supported(view, peer) {
+        if !view.may(Activity::Validate) || !is_supported(view, peer) {
             return false;
         }
         // A new incarnation may run on another database.

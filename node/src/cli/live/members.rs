@@ -234,7 +234,7 @@ async fn leave(node: &RemoteNode) -> Result<(), Failure> {
         if state == "left" && audit_log.as_deref() != Some("complete") {
             eprintln!(
                 "symbolon: warning: no peer has received this node's whole audit log: before you stop the node, save \
-                 the output of `symbolon audit --here --json --limit 2000000`"
+                 the output of `symbolon audit --here --json --limit 500000`"
             );
         }
         let resting = node.names(&resting_on_it.unwrap_or_default()).await;

@@ -162,8 +162,9 @@ impl App {
         let (mut peers, stats) = (self.members.others(), self.handle.report().await.unwrap_or_default());
         peers.retain(|peer| is_supported(&self.handle.view(), *peer));
         peers.sort_by_key(|peer| stats.peers.get(peer).map(|it| it.failures));
-        for peer in peers.into_iter().take(3) {
-            if let Ok(Ok(_)) = timeout(POLL, send(self, peer, RepairRequest::default())).await {
+        // Together with a step, these timeouts stay below that of the CLI.
+        for (peer, limit) in peers.into_iter().zip([3 * POLL, POLL]) {
+            if let Ok(Ok(_)) = timeout(limit, send(self, peer, RepairRequest::default())).await {
                 return Some(peer);
             }
         }
