@@ -437,8 +437,7 @@ impl UserCommand {
                 change(node, endpoint, None, &wait, &format!("reset the second factors of {name}")).await.map(drop)
             }
             UserCommand::Delete { name, wait } => {
-                let done = format!("deleted user {name}");
-                change(node, ("DELETE", &path(&name)), None, &wait, &done).await.map(drop)
+                change(node, ("DELETE", &path(&name)), None, &wait, &format!("deleted user {name}")).await.map(drop)
             }
             UserCommand::Offboard(arguments) => arguments.run(node).await,
             UserCommand::AppPasswords(command) => command.run(node).await,

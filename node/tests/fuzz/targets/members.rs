@@ -124,7 +124,7 @@ fn client() -> Client {
 pub fn members() -> Vec<Vec<u8>> {
     let former = Some(FormerSecret { hash: [2; 32], until: Wall(9) });
     let claims = Some([("team".to_owned(), vec!["red".to_owned()])].into());
-    let (sub, created) = (Sub([8; 16]), Wall(7));
+    let (sub, created, delivery) = (Sub([8; 16]), Wall(7), InvitationDelivery::Failed);
     let crew = Some(["crew".to_owned()].into());
     let values = [
         of(&client()),
@@ -176,12 +176,7 @@ pub fn members() -> Vec<Vec<u8>> {
         of(&AppLogo { media_type: "image/png".into(), image: vec![7; 16], version: 1, creation: Some([8; 16]) }),
         of(&api_token(sub)),
         of(&invitation(sub)),
-        of(&SentInvitation {
-            sub: Sub([1; 16]),
-            content: vec![0].into(),
-            delivery: InvitationDelivery::Failed,
-            problem: "550".into(),
-        }),
+        of(&SentInvitation { sub, content: vec![0].into(), delivery, problem: "550".into() }),
         of(&InvitationUse { user: "eva".into(), sub, at: Wall(1) }),
     ];
     let values = values.into_iter().chain(policies()).chain(names()).chain([app_password()]).chain(saml());

@@ -14,7 +14,7 @@ use symbolon_api::bulk::{
 use symbolon_core::admin::{BulkEdit, BulkStep, Editable, Precondition, UserStatus, selected_user};
 use symbolon_core::ask::{Receipt, Refusal, Unavailable};
 use symbolon_core::login::{InvitationOutcome, InviteOnce, PendingInvitation, RecordDelivery};
-use symbolon_core::state::{Group, InvitationDelivery, Member, Profile, View};
+use symbolon_core::state::{Group, InvitationDelivery, Member, Permission, Profile, View};
 use symbolon_core::time::Wall;
 use tokio::sync::oneshot;
 
@@ -66,7 +66,7 @@ pub(super) fn routes() -> Routes {
 
 async fn select(
     State(app): State<Arc<App>>,
-    _: Admin,
+    admin: Admin,
     Params(query): Params<UserQuery>,
 ) -> Result<Response, ApiError> {
     let (view, now) = (app.handle.view(), app.now());
@@ -81,7 +81,11 @@ async fn select(
     let after = names.get(MAX_PAGE - 1).map(|last| last.to_string());
     names.retain(|name| group.is_empty() || view.is_member(name, group));
     names.retain(|name| status.is_none_or(|status| status.matches(&view, name, now)));
-    let users = names.iter().filter_map(|name| summary(&view, name, now)).collect();
+    let mut users = Vec::from_iter(names.iter().filter_map(|name| summary(&view, name, now)));
+    // A mail error names the server, and the help desk may not read the settings.
+    if admin.principal().require(&view, now, &[Permission::View]).is_err() {
+        users.iter_mut().filter_map(|user| user.invitation.as_mut()).for_each(|it| it.problem.clear());
+    }
     Ok(to_json(UserMatches { users, after }).into_response())
 }
 

@@ -185,7 +185,7 @@ fn line<'a>(console: &'a Console, view: &'a View, login_name: &'a str) -> Person
         invitation: PendingInvitation::of(view, login_name, console.app.now()).map(|pending| {
             let status =
                 texts.bulk.invited_on(shown_day(texts, pending.created), outcome_label(texts, pending.status));
-            let problem = Some(&pending.record.problem).filter(|problem| !problem.is_empty());
+            let problem = Some(&pending.record.problem).filter(|problem| !problem.is_empty() && console.is_admin());
             Words::joined([status].into_iter().chain(problem.map(|problem| Words::of(&texts.say(problem)))), " · ")
         }),
         checkbox: checkbox_value(view, login_name),
