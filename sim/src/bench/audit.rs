@@ -1,17 +1,11 @@
 //! Measures searches and reports on a node with many users and a long audit log, and the memory that the log costs.
 
-use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use rusqlite::Connection;
 use serde_json::json;
-use symbolon_core::replica::{Row, Table};
 use symbolon_core::time::Wall;
-use symbolon_core::wire::audit;
-use symbolon_server::date::date_time;
-use symbolon_server::runtime::clock::SystemClock;
-use symbolon_server::runtime::ports::Clock;
-use symbolon_server::storage::store::SqliteStorage;
 
 use super::Pace;
 use super::figure::{Figure, Wanted};
@@ -26,12 +20,13 @@ const WANTED_MS: f64 = 100.0;
 const WANTED_MIB: f64 = 16.0;
 /// The period that the log covers.
 const PERIOD_MS: u64 = 300 * 86_400_000;
-const BATCH: u64 = 5000;
+const INDEXED_WITHIN: Duration = Duration::from_secs(600);
 
 pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
     let mut cluster = Cluster::lay_out(&Layout { tls: false, ..Layout::of(1) }).await?;
     cluster.start().await?;
-    let (node, now) = (&cluster.nodes()[0], SystemClock::default().now().wall);
+    let (node, now) =
+        (&cluster.nodes()[0], Wall::from_seconds(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs()));
     remark(&format!("creating {} users …", pace.people));
     let admin = node.api.login(USER, PASSWORD).await?;
     let app = fill(&node.api, &admin, pace.people, pace.people.div_ceil(PEOPLE_PER_APP)).await?;
@@ -41,27 +36,41 @@ pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
 
     remark(&format!("adding {} audit entries …", pace.audit_entries));
     node.stop().await?;
-    let storage = SqliteStorage::new(node.database(), cluster.dir().join("peers"), Arc::new(SystemClock::default()));
-    let (mut database, _) = storage.open_database(|_| ())?;
-    for batch in 0..pace.audit_entries / BATCH {
-        let numbers = batch * BATCH..(batch + 1) * BATCH;
-        database.commit(&numbers.map(|number| entry(pace, &app, now, number)).collect::<Vec<_>>())?;
+    let mut database = Connection::open(node.database())?;
+    let transaction = database.transaction()?;
+    for number in 0..pace.audit_entries {
+        let insert = "INSERT INTO audit (at_ms, line, entry_id) VALUES (?1, ?2, ?3)";
+        transaction.prepare_cached(insert)?.execute(entry(pace, &app, now, number))?;
     }
+    transaction.commit()?;
+    database.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)")?;
+
+    // The node indexes these rows in the background, as it does after an upgrade.
+    cluster.restart(0).await?;
+    let begin = Instant::now();
+    let unindexed = "SELECT (SELECT max(id) FROM audit) - coalesce(max(id), 0) FROM audit INDEXED BY audit_blocks \
+                     WHERE block_header IS NOT NULL";
+    while database.query_row(unindexed, [], |row| row.get::<_, i64>(0))? > 1000 {
+        ensure!(begin.elapsed() < INDEXED_WITHIN, "the node did not index its audit log");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let indexing = Figure::new("audit.indexing", begin.elapsed().as_secs_f64(), "s");
+    node.stop().await?;
     drop(database);
 
     let (mut figures, long_mib) = visit(&cluster, &pages, pace.visits).await?;
     cluster.end().await?;
-    figures.push(Figure::new("audit.resident", long_mib, "MiB"));
+    figures.extend([indexing, Figure::new("audit.resident", long_mib, "MiB")]);
     figures
         .push(Figure::new("audit.resident.growth", long_mib - short_mib, "MiB").wanted(Wanted::AtMost(WANTED_MIB)));
     Ok(figures)
 }
 
 fn pages(pace: &Pace, app: &str, now: Wall) -> Vec<(&'static str, String)> {
-    let (user, midway) = (login_name(pace.people / 2 + 7), date_time(Wall(now.0 - PERIOD_MS / 2)));
+    let (user, midway_ms) = (login_name(pace.people / 2 + 7), now.0 - PERIOD_MS / 2);
     vec![
         ("latest", "/ui/audit".to_owned()),
-        ("older", format!("/ui/audit?until={}", &midway[..10])),
+        ("older", format!("/ui/audit?before={midway_ms}.0")),
         ("user", format!("/ui/audit?q={user}")),
         ("user.exact", format!("/api/admin/audit?nodes=all&user={user}")),
         ("actor", format!("/ui/audit?who={user}")),
@@ -75,7 +84,7 @@ fn pages(pace: &Pace, app: &str, now: Wall) -> Vec<(&'static str, String)> {
         ("people.invited", "/ui/people?state=invited".to_owned()),
         ("people.not_set_up", "/ui/people?state=not-set-up".to_owned()),
         ("people.no_second_factor", "/ui/people?state=no-second-factor".to_owned()),
-        ("people.inactive", "/ui/people?state=inactive".to_owned()),
+        ("people.inactive", "/ui/people?state=inactive-90".to_owned()),
         ("bulk", "/ui/bulk".to_owned()),
         ("access", "/ui/access".to_owned()),
         ("access.roles", "/ui/access/roles".to_owned()),
@@ -106,7 +115,7 @@ async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Re
 }
 
 /// Half of the entries are a peer's changes that arrive up to an hour late. The others are tokens and sign-ins.
-fn entry(pace: &Pace, app: &str, now: Wall, number: u64) -> Row {
+fn entry(pace: &Pace, app: &str, now: Wall, number: u64) -> (i64, Vec<u8>, Option<[u8; 16]>) {
     let index = number * 7919 % pace.people;
     let (user, id, peer) = (login_name(index), format!("{number:032x}"), "5f".repeat(16));
     let (mut at_ms, visitor) =
@@ -129,5 +138,6 @@ fn entry(pace: &Pace, app: &str, now: Wall, number: u64) -> Row {
     };
     (entry["users"], entry["subs"]) = (json!([user]), json!([format!("{index:036x}")]));
     entry["address"] = json!("192.0.2.1");
-    Row { table: Table::Audit, key: audit::key(Wall(at_ms), 0), value: Some(entry.to_string().into_bytes()) }
+    let entry_id = entry["entry_id"].is_string().then(|| u128::from(number).to_be_bytes());
+    (at_ms as i64, entry.to_string().into_bytes(), entry_id)
 }
