@@ -192,7 +192,7 @@ async fn groups_in_an_update_replace_all_memberships_or_none() {
         let as_bob = api.send(&api.bob, "GET", "/api/admin/groups", String::new()).await;
         assert_eq!(as_bob.status, if groups == json!([]) { 403 } else { 200 }, "{groups}");
     }
-    let line = &api.get("audit?subject=bob&limit=1").await["lines"][0];
+    let line = &api.get("audit?subject=bob&actor=alice&limit=1").await["lines"][0];
     assert_eq!(line["details"], json!({ "groups_removed": ["admins"] }), "{line}");
     let mut console = Browser::new(&api.world);
     console.password("alice").await;

@@ -90,7 +90,7 @@ async fn a_restore_is_reported_and_only_receipts_without_an_entry_fill_it() {
 async fn the_command_prints_the_address_and_the_old_and_new_values() {
     let (world, _) = world().await;
     for name in ["One", "Two"] {
-        world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(200);
+        world.json("PATCH", "/api/admin/users/bob", Some(json!({ "name": name }))).await.expect(204);
     }
     let table = command(&world, &["audit", "--user", "bob"]).await;
     assert!(table.contains("127.0.0.1") && table.contains("name: One -> Two"), "{table}");

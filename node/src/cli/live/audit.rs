@@ -122,7 +122,7 @@ impl AuditArgs {
                 let why = "this node runs an older version that does not support --failures: use an upgraded node";
                 return Err(Failure::Failed(why.into()));
             }
-            Err(Failure::Failed(why)) if why.contains("unknown field `user`") => {
+            Err(Failure::Failed(why)) if why.contains("user: unknown query parameter") => {
                 let why = "this node runs an older version that does not support --user: use an upgraded node";
                 return Err(Failure::Failed(why.into()));
             }

@@ -44,7 +44,9 @@ impl App {
             self.read_audit_log(move |storage| Ok((storage.audit_extent()?, storage.past(&past)?))).await?;
         let (view, mut coverage) = (self.handle.view(), Coverage::default());
         let (own, cutoff_ms) = (view.identity.node, retention_cutoff_ms(self));
-        let statements = view.roster.statements().map(|statement| statement.made.0 as i64);
+        // The statements show the age of the cluster, except those of `init --like`, which have no time.
+        let statements =
+            view.roster.statements().map(|statement| statement.made.0 as i64).filter(|made_ms| *made_ms > 0);
         if cutoff_ms > 0 && statements.chain(extent.started_ms).any(|at_ms| at_ms < cutoff_ms) {
             let (kind, until_ms) = (GapKind::Retention, Some(cutoff_ms));
             coverage.gaps.push(AuditGap { kind, node: None, name: None, since_ms: None, until_ms });
