@@ -32,7 +32,7 @@ def signed_in_there(stage, person):
     person.read("Eva <b>Morel</b>")
     person.look("app-people")
     person.page.locator(f"button[name=end][value='{eva}']").click()
-    person.read("Access revoked. The user must sign in to the app again.")
+    person.read("Access revoked. The app may keep its own session.")
     expect(person.page.get_by_text("Eva <b>Morel</b>")).to_have_count(0)
     person.open(f"/ui/apps?q={client}")
     person.look("apps-used")

@@ -215,7 +215,7 @@ fn token_row<'a>(text: &'a Texts, view: &View, id: &str, token: &'a ApiToken) ->
     let grants = token.grants.iter().map(|grant| grant_texts(text, *grant).0);
     let role = Words::joined([role_texts(text, token.role).0].into_iter().chain(grants), ", ");
     let lines = vec![
-        (role, status_badge(text, view.token_role_status(id))),
+        (Words::joined([text.access_review.token(), role], " · "), status_badge(text, view.token_role_status(id))),
         (text.api_tokens.owned_by(view.user_name(&token.owner.user)), None),
         (text.access_review.expires(shown_moment(text, token.expires)), None),
     ];
