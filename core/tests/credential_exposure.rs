@@ -117,6 +117,8 @@ fn rename_by_a_restricted_token_withholds_a_later_role() {
         cluster.ask(0, OnBehalfOf(token, RenameUser { user: "eva".into(), name: "boss".into() })).unwrap();
         promote_by_apply(&mut cluster);
         assert_eq!(is_admin(&cluster), !grants.is_empty());
+        let (.., status) = cluster.nodes[0].view.roles_of("eva")[0];
+        assert_eq!(status.name(), if grants.is_empty() { "withheld" } else { "active" });
         reset(&mut cluster, Actor::Operator, None);
         assert!(is_admin(&cluster));
     }
