@@ -227,7 +227,9 @@ pub(super) fn by_cookie(
     }
     let opened = SiteSession::admit(on, SiteBinding { app, site, state: None }, cookie)?;
     let user = RemoteUser::of(on.state, app, client, &opened.session.user).ok_or(SiteSessionFault::Invalid)?;
-    admissions.insert(key, &user, opened.session.expires);
+    // An offboarding becomes due without a new view.
+    let (expires, offboarding) = (opened.session.expires, on.state.offboarding_schedule(&opened.session.user));
+    admissions.insert(key, &user, offboarding.map_or(expires, |pending| pending.at.min(expires)));
     Ok(user)
 }
 
