@@ -127,6 +127,9 @@ pub struct Plan {
     /// Nodes that run the previous release, 12eaf8d. It enforces access rules but announces no capabilities.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_release: Vec<String>,
+    /// The capabilities that all nodes lack. This preserves the timing of a plan that predates them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without_capabilities: Vec<u8>,
     /// Faults may last until this time. All faults end when it has come and all acts are done.
     #[serde(default, skip_serializing_if = "is_default")]
     pub until: Span,
@@ -202,6 +205,7 @@ impl Plan {
             uninvited: Vec::new(),
             older: Vec::new(),
             previous_release: Vec::new(),
+            without_capabilities: Vec::new(),
             until: Span::default(),
             heals: Vec::new(),
             gossip: Gossip::default(),
@@ -261,6 +265,10 @@ impl Plan {
     /// Whether a node runs this build, and not an earlier one.
     pub fn is_current(&self, place: usize) -> bool {
         !self.is_older(place) && !self.previous_release.contains(&self.nodes[place])
+    }
+
+    pub(crate) fn replicates_audit_log(&self, place: usize) -> bool {
+        self.is_current(place) && !self.without_capabilities.contains(&symbolon_core::state::Capability::AUDIT_LOG.0)
     }
 
     pub fn is_newcomer(&self, place: usize) -> bool {

@@ -68,6 +68,7 @@ fn revokes_file_user(verb: &Verb) -> bool {
 /// The features that a node's build lacks.
 fn missing_features(plan: &Plan, place: usize) -> Without {
     let mut without = Without::default();
+    without.capabilities.extend(&plan.without_capabilities);
     if !plan.is_current(place) {
         without.capabilities.extend(Capability::ALL.iter().map(|capability| capability.0));
         let newer = TABLE.iter().filter(|kind| kind.since > Release::Commit12eaf8d);

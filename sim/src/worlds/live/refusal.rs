@@ -17,7 +17,7 @@ pub fn cannot(plan: &Plan) -> Option<Cannot> {
         (plan.callers != Default::default(), "`callers`: only turmoil mode checks receipts and readiness".into()),
         (!plan.older.is_empty(), "`older`: live nodes all run this version; use a simulated mode".into()),
         (
-            !plan.previous_release.is_empty(),
+            !plan.previous_release.is_empty() || !plan.without_capabilities.is_empty(),
             "`previous-release`: live nodes all run this version; use a simulated mode".into(),
         ),
         (!plan.newcomers.is_empty(), "`newcomers`: live clusters have no cluster key; use a simulated mode".into()),

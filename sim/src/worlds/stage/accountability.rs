@@ -11,7 +11,7 @@ const BASE_MS: u64 = 20_000;
 const POLL_MS: u64 = 500;
 
 pub(super) fn await_repair(stage: &mut dyn Stage) {
-    let nodes = Vec::from_iter(members(stage).filter(|node| stage.plan().is_current(*node)));
+    let nodes = Vec::from_iter(members(stage).filter(|node| stage.plan().replicates_audit_log(*node)));
     let Some(view) = nodes.first().and_then(|node| stage.view(*node)).filter(|_| stage.run().holds()) else { return };
     let since_ms = stage.now(nodes[0]).wall.0 as i64 - view.audit_retention().as_millis() as i64;
     let all = BTreeSet::from_iter(nodes.iter().filter_map(|node| stage.audit_keys(*node, since_ms)).flatten());

@@ -10,7 +10,7 @@ use crate::fault::Reject;
 use crate::mutants::{self, Mutant};
 use crate::replica::{Row, Table};
 use crate::state::{
-    CellId, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, Member, NodeRecord, PinnedPeer, Value,
+    Capability, CellId, EntryId, EntryKind, EntryValue, MAX_UNKNOWN_VALUES, Member, NodeRecord, PinnedPeer, Value,
     WrappingKeyMeta, status,
 };
 use crate::time::Wall;
@@ -242,7 +242,10 @@ impl Journal {
     pub fn trail(&mut self, line: &AuditEntry, now: Wall) {
         let bytes = line.to_bytes();
         let replicated = line.entry_id.as_ref().and_then(|_| AuditKey::of(now.0 as i64, &bytes));
-        if replicated.is_some() && !mutants::on(Mutant::AuditEntryNotSent) {
+        if replicated.is_some()
+            && self.head.supports(Capability::AUDIT_LOG)
+            && !mutants::on(Mutant::AuditEntryNotSent)
+        {
             self.head.recent_audit.push(now, &bytes);
             self.pending.news.local = true;
         }

@@ -75,7 +75,7 @@ impl Change {
     /// Whether the disk of `peer` contains this change of `author`.
     fn is_stored(&self, world: &TurmoilWorld, author: usize, peer: usize) -> bool {
         let (faults, place) = (&world.liveness.faults, &world.places[peer]);
-        let are_current = [author, peer].into_iter().all(|node| world.run.plan.is_current(node));
+        let are_current = [author, peer].into_iter().all(|node| world.run.plan.replicates_audit_log(node));
         let (author, disk) = (world.places[author].keys().node(), place.disk());
         let sequence = |value: &[u8]| row::read_mark(value).ok().map(|(sequence, _)| sequence);
         self.rows.iter().all(|written| match written.table {
