@@ -68,7 +68,7 @@ fn apply_restores_a_restriction_and_keeps_a_stricter_default() {
     fs::create_dir(&directory).unwrap();
     let apply = |text: &str| {
         fs::write(directory.join("main.toml"), format!("name = \"main\"\n[groups.staff]\n{text}")).unwrap();
-        solo.tells(&["apply", directory.to_str().unwrap(), "--yes", "--delete"], "");
+        solo.tells(&["apply", directory.to_str().unwrap(), "--yes", "--delete", "--allow-mass-removal"], "");
         let value = |section: &str, key: &str| -> Value {
             solo.tells(&["settings", "show", section], "")["values"][key].take()
         };

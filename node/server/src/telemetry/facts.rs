@@ -80,6 +80,7 @@ impl Facts {
                 self.changed(request);
                 info!(actor = %actor, request, subject, "changed");
             }
+            Fact::CredentialsChanged { .. } => {}
             Fact::Merged { from, cells, full } => {
                 self.merged_cells.increment(*cells as u64);
                 debug!(%from, cells, full, "merged");
@@ -93,8 +94,7 @@ impl Facts {
             Fact::Rejected { from, reason } => self.refusals.note(*from, *reason),
             Fact::RoundFailed { with, reason } => debug!(%with, reason = why(*reason), "exchange failed"),
             Fact::PeerLost { peer, name, reason, silent_ms } => {
-                let silent_s = silent_ms / 1000;
-                warn!(%peer, %name, reason = why(*reason), silent_s, "peer is unreachable");
+                warn!(%peer, %name, reason = why(*reason), silent_s = silent_ms / 1000, "peer is unreachable");
             }
             Fact::PeerBack { peer, name, away_ms } => {
                 info!(%peer, %name, away_s = away_ms / 1000, "peer is reachable again");
@@ -106,7 +106,6 @@ impl Facts {
             }
             Fact::KeyStage { kid, stage } => info!(%kid, stage, "signing key changed stage"),
             Fact::WrappingKey { id, how } => info!(id, how, "wrapping key updated"),
-            Fact::CredentialsChanged { .. } => {}
             Fact::Dropped { cells } => debug!(cells, "tombstones dropped"),
             Fact::Diverged { with } => {
                 self.divergences.increment(1);
