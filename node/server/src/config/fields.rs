@@ -161,7 +161,11 @@ impl Field {
             }
             Value::Object(_) => return Err(self.kind.expected("an object")),
         };
-        self.kind.check(given).map(|given| Some(given.into()))
+        self.kind.check(given).map(|given| Some(given.into())).map_err(|problem| match self.kind {
+            // Forms can translate this message, unlike that of the configuration file.
+            OptionKind::Number { min, max, .. } => format!("must be a whole number from {min} to {max}"),
+            _ => problem,
+        })
     }
 }
 
