@@ -63,7 +63,7 @@ async fn console_and_export_show_values_but_no_secrets() {
     alice.password("alice").await;
     world.json("POST", "/api/admin/users", Some(json!({ "username": "eva", "name": "Eva Ek" }))).await.expect(201);
     let edit = json!({ "name": "Eva Berg", "password": "a long secret phrase" });
-    world.json("PATCH", "/api/admin/users/eva", Some(edit)).await.expect(200);
+    world.json("PATCH", "/api/admin/users/eva", Some(edit)).await.expect(204);
     for path in ["/ui/audit?q=eva", "/ui/audit/export?format=csv&q=eva"] {
         let log = html(&alice.get(path).await.expect(200));
         assert!(log.contains("changed from “Eva Ek” to “Eva Berg”") && log.contains("127.0.0.1"), "{log}");

@@ -20,7 +20,7 @@ impl Teller<'_> {
     /// An entry with its first changes. Those that concern the search term come first.
     pub(in crate::http::console) fn tell_about(&self, line: &Value, term: &str) -> AuditRow {
         let mut changes = changes_of(line);
-        if changes.len() > MAX_SHOWN && !term.is_empty() {
+        if changes.len() > 1 && !term.is_empty() {
             let user = self.view.find_user(term);
             let key = user.as_deref().unwrap_or(term);
             let id = |change: &Value| change["object"].as_str()?.split_once('/').map(|(_, id)| id == key);
@@ -167,5 +167,11 @@ fn changes_of(line: &Value) -> Vec<&Value> {
             && is_empty(&change["old"])
             && is_empty(&change["new"])
     };
-    line["changes"].as_array().into_iter().flatten().filter(|change| !is_unset(change)).collect()
+    let is_status_of_deleted = |change: &Value| change["field"] == "disabled" && change["new"].is_null();
+    line["changes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|change| !is_unset(change) && !is_status_of_deleted(change))
+        .collect()
 }
