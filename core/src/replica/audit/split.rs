@@ -11,6 +11,9 @@ use crate::wire::audit::{AuditEntry, FieldChange, MAX_ENTRY_BYTES, shorten};
 /// Room for the names of the lists, the entry's ID and position, and the fields that peers add to their copies.
 const RESERVED_BYTES: usize = 512;
 
+/// The detail that lists the users of an import. Each name goes into the part that has the changes of its user.
+const USERS: &str = "users";
+
 /// Fills entries up to [`MAX_ENTRY_BYTES`].
 pub(super) struct Splitter<'a> {
     /// The states before and after the change.
@@ -21,8 +24,12 @@ pub(super) struct Splitter<'a> {
     current: AuditEntry,
     /// An upper bound on the size of `current`.
     bytes: usize,
-    /// The users that were last added to `current`. The cells of one user usually follow each other.
-    latest_users: Vec<&'a str>,
+    /// The users of the latest cells. The cells of one user usually follow each other.
+    users: Vec<&'a str>,
+    /// The changes of those cells, which are not in an entry yet.
+    pending: Vec<FieldChange>,
+    /// The items of the detail [`USERS`].
+    listed: Vec<Json>,
 }
 
 impl<'a> Splitter<'a> {
@@ -30,7 +37,8 @@ impl<'a> Splitter<'a> {
         let (entries, details, new) = (take(&mut header.entries), take(&mut header.details), take(&mut header.new));
         header.subject = shorten(header.subject);
         let (current, bytes) = (AuditEntry { new, ..header.clone() }, json_bytes(&header));
-        let mut splitter = Splitter { views, header, full: Vec::new(), current, bytes, latest_users: Vec::new() };
+        let (full, users, pending, listed) = Default::default();
+        let mut splitter = Splitter { views, header, full, current, bytes, users, pending, listed };
         for name in entries {
             splitter.with_room(json_bytes(&name)).entries.push(name);
         }
@@ -40,12 +48,10 @@ impl<'a> Splitter<'a> {
 
     fn add_detail(&mut self, key: String, value: Json) {
         match value {
+            Json::Array(items) if !items.is_empty() && key == USERS => self.listed = items,
             Json::Array(items) if !items.is_empty() => {
                 for item in items.into_iter().map(bounded) {
-                    let details = &mut self.with_room(json_bytes(&(&key, &item))).details;
-                    if let Json::Array(list) = details.entry(key.as_str()).or_insert(json!([])) {
-                        list.push(item);
-                    }
+                    append_detail(self.with_room(json_bytes(&(&key, &item))), &key, item);
                 }
             }
             value => {
@@ -57,26 +63,34 @@ impl<'a> Splitter<'a> {
 
     /// Adds a change and the users whom it affects to the same entry.
     pub(super) fn add(&mut self, users: &[&'a str], change: Option<FieldChange>) {
-        let mut bytes = change.as_ref().map_or(0, json_bytes);
-        let is_listed = users.iter().all(|user| self.latest_users.contains(user));
-        if is_listed && change.is_none() {
-            return;
+        if !users.iter().all(|user| self.users.contains(user)) || users.is_empty() && change.is_some() {
+            self.flush();
+            self.users = users.to_vec();
         }
-        if is_listed && self.has_room(bytes) {
-            return self.with_room(bytes).changes.extend(change);
-        }
-        let mut named = AuditEntry::default();
+        self.pending.extend(change);
+    }
+
+    /// Stores the pending changes, in one entry unless they are large.
+    fn flush(&mut self) {
+        let (mut named, changes) = (AuditEntry::default(), take(&mut self.pending));
         for view in self.views {
-            users.iter().for_each(|user| named.add_user(view, user));
+            self.users.iter().for_each(|user| named.add_user(view, user));
         }
-        bytes += json_bytes(&(&named.subs, &named.users));
-        let entry = self.with_room(bytes);
-        entry.changes.extend(change);
-        for (list, mut items) in [(&mut entry.subs, named.subs), (&mut entry.users, named.users)] {
-            items.retain(|item| !list.contains(item));
-            list.extend(items);
+        // The names can also be in the details.
+        let names_bytes = json_bytes(&(&named.subs, &named.users, &named.users));
+        let groups = match json_bytes(&changes) <= MAX_ENTRY_BYTES / 2 {
+            true => vec![changes],
+            false => changes.into_iter().map(|change| vec![change]).collect(),
+        };
+        for group in groups {
+            let entry = self.with_room(names_bytes + json_bytes(&group));
+            entry.changes.extend(group);
+            for (list, mut items) in [(&mut entry.subs, named.subs.clone()), (&mut entry.users, named.users.clone())]
+            {
+                items.retain(|item| !list.contains(item));
+                list.extend(items);
+            }
         }
-        self.latest_users = users.to_vec();
     }
 
     fn has_room(&self, bytes: usize) -> bool {
@@ -87,18 +101,33 @@ impl<'a> Splitter<'a> {
     fn with_room(&mut self, bytes: usize) -> &mut AuditEntry {
         if !self.has_room(bytes) {
             self.full.push(replace(&mut self.current, self.header.clone()));
-            (self.bytes, self.latest_users) = (json_bytes(&self.header), Vec::new());
+            self.bytes = json_bytes(&self.header);
         }
         self.bytes += bytes + 1;
         &mut self.current
     }
 
-    pub(super) fn finish(self) -> Vec<AuditEntry> {
+    pub(super) fn finish(mut self) -> Vec<AuditEntry> {
+        self.flush();
+        for name in take(&mut self.listed).into_iter().map(bounded) {
+            let has_user = |part: &&mut AuditEntry| part.users.iter().any(|user| name == user.as_str());
+            let part = self.full.iter_mut().chain([&mut self.current]).find(has_user);
+            match part {
+                Some(part) => append_detail(part, USERS, name),
+                None => append_detail(self.with_room(json_bytes(&name)), USERS, name),
+            }
+        }
         let (count, mut parts) = (self.full.len() + 1, self.full);
         parts.push(self.current);
         for (index, entry) in parts.iter_mut().enumerate().filter(|_| count > 1) {
             (entry.part, entry.parts) = (Some(index + 1), Some(count));
         }
         parts
+    }
+}
+
+fn append_detail(entry: &mut AuditEntry, key: &str, item: Json) {
+    if let Json::Array(list) = entry.details.entry(key).or_insert(json!([])) {
+        list.push(item);
     }
 }
