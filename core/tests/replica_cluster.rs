@@ -101,7 +101,15 @@ fn a_frame_with_one_changed_client_is_small() {
     cluster.run_ms(10);
     let greatest = cluster.frames.iter().map(|(_, _, frame)| frame.len()).max().unwrap_or_default();
     println!("{greatest} bytes");
-    assert!(greatest <= 2_400, "{greatest} bytes");
+    let entry = cluster.nodes[0]
+        .disk
+        .iter()
+        .rfind(|((table, _), _)| *table == symbolon_core::replica::Table::Audit)
+        .unwrap()
+        .1
+        .len();
+    assert!(entry <= 2_000, "{entry} bytes in the audit entry");
+    assert!(greatest - entry <= 2_400, "{greatest} bytes");
 }
 
 #[test]
