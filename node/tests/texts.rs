@@ -78,7 +78,7 @@ const SAME: &[(&str, &str)] = &[
     (
         "de",
         "App, Apps, Apps: {count}, Browser, Claim, Code, Keycloak, Logo, Name, Passkey, Passkeys, Realms, \
-         Scope, Scopes, Status, {time} UTC",
+         Scope, Scopes, Status, {time} UTC, {object}: {change}",
     ),
     (
         "fr",

@@ -79,7 +79,9 @@ impl Changed {
         for name in &line.entries {
             let entry = self.entries.entry(name.to_owned()).or_default();
             entry.last_ms = entry.last_ms.max(at_ms);
-            entry.by.extend(line.actor.clone());
+            // A compromised peer chooses the actors of its own entries, so only the node is shown.
+            let peer = author.and(line.origin_name.as_ref()).map(|name| format!("node {name}"));
+            entry.by.extend(peer.or_else(|| line.actor.clone()));
             entry.is_suspect |= author.is_some_and(|author| suspects.contains(&author));
         }
     }
