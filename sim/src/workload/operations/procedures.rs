@@ -306,10 +306,10 @@ impl Run<'_> {
             match page.status {
                 503 => Err(Stop::Unavailable(page.outline())),
                 400.. => Err(Stop::Inconclusive(page.outline())),
-                // A fault, such as a corrected clock, can end the browser's session.
+                // A corrected clock can end the browser's session.
                 _ if request.path.starts_with("/ui/account")
                     && page.leads_to("/ui/sign-in")
-                    && !cx.workload.model().is_undisturbed() =>
+                    && cx.workload.model().conditions.has_clock_fault_since(0) =>
                 {
                     Err(Stop::Refused("the browser is sent to the sign-in page".into()))
                 }
