@@ -126,6 +126,8 @@ pub enum Mutant {
     PacketInClear,
     SecretInRow,
     AuditOmitsUsers,
+    SyncedUserAuditedLocally,
+    AccessReviewIgnoresRule,
     TrailForgotten,
     AuditEntryNotSent,
     LostAuditLogNotRepaired,

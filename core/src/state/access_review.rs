@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::{ApiToken, AppProtocol, Client, DenialReason, Permission, Profile, Sub, TokenRole, View};
+use crate::mutants::{self, Mutant};
 
 /// Why a user can use an app.
 #[derive(Clone, Debug)]
@@ -59,6 +60,7 @@ impl View {
             Ok(()) => false,
             // This is only the first reason. A concurrent rule may exclude the user in any case.
             Err(DenialReason::NoSecondFactor) if self.is_assigned(user, sub, client, &self.app_rules(client)) => true,
+            Err(_) if mutants::on(Mutant::AccessReviewIgnoresRule) => false,
             Err(_) => return None,
         };
         let (_, profile) = self.peek_enabled_user(user)?;

@@ -1,6 +1,7 @@
 //! Each change that a caller made has a line in the audit trail. The line is durable before the change is reported to
 //! anybody.
 
+use symbolon_core::ask::Actor;
 use symbolon_core::replica::{Fact, Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
 
@@ -29,6 +30,7 @@ impl Check for Trail {
                 }
             }
             Observation::Noted(Fact::Changed { actor, request, subject }) => {
+                let is_administrator = matches!(actor, Actor::Operator | Actor::ApiToken(_));
                 let (actor, action, subject) = (actor.to_string(), (*request).into(), subject.clone());
                 let line = AuditEntry { actor, action, subject, ..AuditEntry::default() }.to_bytes();
                 // The stored line may end with more fields, which list the changed objects. So the closing brace is cut
@@ -36,15 +38,27 @@ impl Check for Trail {
                 let line = &line[..line.len() - 1];
                 let mut lines = self.lines.iter();
                 let place = lines.position(|(node, known)| *node == moment.node && known.starts_with(line));
-                match place {
-                    Some(place) => drop(self.lines.swap_remove(place)),
-                    None => bail!("{} made a change without an audit log entry: {request}", moment.name()),
+                let Some((_, line)) = place.map(|place| self.lines.swap_remove(place)) else {
+                    bail!("{} made a change without an audit log entry: {request}", moment.name());
+                };
+                if moment.plan.replicates_audit_log(moment.node) && is_wrongly_local(&line, is_administrator) {
+                    bail!("{} does not replicate the audit log entry of a change: {request}", moment.name());
                 }
             }
             _ => {}
         }
         Ok(())
     }
+}
+
+/// Whether an entry stays on its node, although the manual lists its change as replicated.
+fn is_wrongly_local(line: &[u8], is_administrator: bool) -> bool {
+    let Ok(entry) = serde_json::from_slice::<AuditEntry>(line) else { return false };
+    let is_open_registration = matches!(&*entry.action, "register" | "manage_registration");
+    let is_administrative = |object: &String| {
+        is_administrator || ["users/", "groups/", "clients/", "settings/"].iter().any(|it| object.starts_with(it))
+    };
+    entry.entry_id.is_none() && !is_open_registration && entry.entries.iter().any(is_administrative)
 }
 
 /// The action of an entry whose request changed a user whom the entry does not list.

@@ -102,6 +102,12 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("dark-logo-ignored", Core(DarkLogoIgnored), ByTurmoilSeeds(0))
         .does("Nodes serve the main logo in place of the logo for dark mode.")
         .breaks("manual: dark mode shows the dark logo"),
+    bug("access-review-ignores-rule", Core(AccessReviewIgnoresRule), ByTurmoilSeeds(0))
+        .does("The access review lists users whom the app does not admit.")
+        .breaks("manual: the access review agrees with sign-ins"),
+    bug("synced-user-audited-locally", Core(SyncedUserAuditedLocally), BySeeds(0))
+        .does("The audit entry of a user whom a sign-in creates or changes is not replicated.")
+        .breaks("guarantee: every change can be traced to its author"),
     bug("bulk-invites-twice", Core(BulkInvitesTwice), ByTurmoilSeeds(14))
         .does("A repeated bulk invitation sends a second email.")
         .breaks("manual: a repeated bulk action skips the completed users"),

@@ -24,6 +24,8 @@ const CLI_DEFAULT: &str = "wait=all&timeout_ms=500";
 const TIMEOUTS_MS: [u64; 4] = [20, 300, 1000, 2400];
 /// The time that a request may spend in lookups at peers before its change is made: three of 400 ms.
 const LOOKUPS_MS: u64 = 1200;
+/// The time that one request to leave may spend on handing over the audit log, before its timeout begins.
+const HANDOVER_MS: u64 = 9000;
 /// The length of the kind and the ID with which the row key of an expiring entry begins.
 const ENTRY_ID_BYTES: usize = 17;
 
@@ -104,6 +106,7 @@ struct Receipt {
     held_by: Vec<String>,
     peers: usize,
     concern_met: bool,
+    audit_log: Option<String>,
 }
 
 /// Checks the successful response to a request with a write concern.
@@ -116,8 +119,9 @@ pub(super) fn check(world: &TurmoilWorld, exchange: &Exchange) -> Result<()> {
     let (Some(wait), Some(timeout_ms)) = (parameters.get("wait"), timeout_ms) else { return Ok(()) };
     let checked = serde_json::from_slice(&reply.body).ok().context("without a receipt").and_then(|receipt| {
         check_holders(world, exchange, &receipt)?;
-        // A node hands over its audit log before the timeout begins.
-        if exchange.route().ends_with("/members/leave") {
+        // An unfinished handover has changed nothing yet, and the caller repeats the request.
+        if receipt.audit_log.as_deref() == Some("in_progress") {
+            ensure!(!receipt.changed, "with a change before the end of the handover");
             return Ok(());
         }
         check_counts(world, exchange, &receipt, wait)?;
@@ -184,6 +188,7 @@ fn check_time(world: &TurmoilWorld, exchange: &Exchange, receipt: &Receipt, time
         timeline.paused.overlaps(asked_ms) || timeline.slow_disk.overlaps(asked_ms.saturating_sub(MOST_SLOW.ms()));
     // A message arrives only at the beginning of a step.
     let latest_ms = timeout_ms + LOOKUPS_MS + 6 * (weather.latency.max.ms() + STEP_MS + weather.commit.max.ms());
-    ensure!(took_ms <= latest_ms || is_delayed, "after {took_ms} ms, long after the timeout");
+    let handover_ms = if receipt.audit_log.is_some() { HANDOVER_MS } else { 0 };
+    ensure!(took_ms <= latest_ms + handover_ms || is_delayed, "after {took_ms} ms, long after the timeout");
     Ok(())
 }
