@@ -156,10 +156,27 @@ fn commands_invite_update_and_report_each_failure() {
     solo.refuses(&["user", "bulk", "disable", "alice", "absent", "eva", "--yes"]);
     assert_eq!(solo.runs(&["user", "bulk", "disable", "", "--yes"], "").status.code(), Some(2));
 
+    std::fs::write(&file, "username,name,groups\neva,Ev").expect("a writable file");
+    assert!(!solo.runs(&["import", "csv", &file, "--update", "--yes"], "").status.success());
+
     std::fs::write(&file, "username,name,disabled\neva,Eva Berg,no\n").expect("a writable file");
     for (flag, name) in [("--plan", "Eva"), ("--yes", "Eva Berg")] {
         assert_eq!(solo.tells(&["import", "csv", &file, "--update", flag], "")["updates"][0]["username"], "eva");
         let disabled = solo.tells(&["user", "list", "--status", "disabled"], "");
         assert_eq!((&disabled[0]["name"], &disabled[1]), (&json!(name), &Value::Null));
+    }
+}
+
+#[tokio::test]
+async fn truncated_row_is_imported_but_rejected_in_an_update() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    import(&mut alice, "username,name,groups\neva,Eva,crew\nivo,Ivo\n").await;
+    for (file, status) in
+        [("name,groups\neva,Eva", 400), ("groups,name\neva,cr", 400), ("name,groups\neva,Eva,", 200)]
+    {
+        let page =
+            html(&alice.upload("/ui/import", &[("update", "yes")], &format!("username,{file}")).await.expect(status));
+        assert_eq!(page.contains("groups: − crew"), status == 200, "{page}");
     }
 }

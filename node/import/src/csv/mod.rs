@@ -27,12 +27,21 @@ pub fn read(files: &[File]) -> Parsed {
 
 /// Like [`read`], and also returns how the columns of all files were understood, even if rows have errors.
 pub fn read_with_columns(files: &[File]) -> (Parsed, Vec<Column>) {
+    read_files(files, false)
+}
+
+/// Like [`read_with_columns`], for files that update existing users. Every row must have all of its cells.
+pub fn read_for_update(files: &[File]) -> (Parsed, Vec<Column>) {
+    read_files(files, true)
+}
+
+fn read_files(files: &[File], is_update: bool) -> (Parsed, Vec<Column>) {
     let (mut collector, mut columns) = (Collector::new(files), Vec::new());
     for file in files {
         if collector.is_stopped() {
             break;
         }
-        match read_file(file, &mut collector) {
+        match read_file(file, &mut collector, is_update) {
             Ok(found) => columns.extend(found),
             Err(error) => collector.error(error),
         }
@@ -49,7 +58,7 @@ fn location(file: &File, row: usize) -> String {
     format!("{}, row {row}", file.name)
 }
 
-fn read_file(file: &File, collector: &mut Collector) -> Result<Vec<Column>, Note> {
+fn read_file(file: &File, collector: &mut Collector, is_update: bool) -> Result<Vec<Column>, Note> {
     if let Some(message) = sniff::binary_format(&file.bytes) {
         return Err(note(&file.name, message));
     }
@@ -68,7 +77,7 @@ fn read_file(file: &File, collector: &mut Collector) -> Result<Vec<Column>, Note
         } else if row.number == header.number + 1 && row::is_template_example(&row) {
             collector.note(&location, "this is the example row of the template, and is not imported");
         } else {
-            match row::user(&row, &columns, &location) {
+            match row::user(&row, &columns, &location, is_update) {
                 Ok(parsed) => {
                     has_hashes_as_passwords |= parsed.has_hash_as_password;
                     collector.user(parsed.user);

@@ -36,9 +36,9 @@ pub(super) fn is_template_example(row: &Row) -> bool {
         || row.cells().any(|cell| cell == "myPassword1234")
 }
 
-pub(super) fn user(row: &Row, columns: &[Column], location: &str) -> Result<ParsedRow, String> {
+pub(super) fn user(row: &Row, columns: &[Column], location: &str, is_update: bool) -> Result<ParsedRow, String> {
     check_hash_is_whole(row)?;
-    check_shape(row, columns)?;
+    check_shape(row, columns, is_update)?;
     let mut parsed = ParsedRow::default();
     for (cell, Column { header, field }) in row.cells().zip(columns) {
         if let Some(field) = field {
@@ -69,7 +69,7 @@ fn check_hash_is_whole(row: &Row) -> Result<(), String> {
 }
 
 /// Rejects rows whose cells may be in the wrong columns, and totals or comments below the table.
-fn check_shape(row: &Row, columns: &[Column]) -> Result<(), String> {
+fn check_shape(row: &Row, columns: &[Column], is_update: bool) -> Result<(), String> {
     let (count, expected) = (row.cells().count(), columns.len());
     if row.cells().skip(expected).any(|cell| !trim(cell).is_empty()) {
         return Err("this row has more cells than the header: put quotation marks around cells that contain the \
@@ -83,7 +83,8 @@ fn check_shape(row: &Row, columns: &[Column]) -> Result<(), String> {
         return Err("this row looks like a comment or a total, not a user: delete the row".to_owned());
     }
     let is_status = |column: &Column| matches!(column.field, Some(Field::Disabled | Field::Status));
-    if count < expected && (count == 1 || columns[count..].iter().any(is_status)) {
+    // In an update, a missing or truncated cell would remove groups or replace a stored value.
+    if count < expected && (is_update || count == 1 || columns[count..].iter().any(is_status)) {
         return Err(format!("this row has only {count} of {expected} cells: add the missing ones"));
     }
     Ok(())

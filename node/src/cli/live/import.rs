@@ -121,7 +121,7 @@ impl ImportCommand {
                     return Err(Failure::Usage("--update requires exactly one file".into()));
                 }
                 let read = |files: &[File]| {
-                    let (parsed, columns) = csv::read_with_columns(files);
+                    let (parsed, columns) = csv::read_for_update(files);
                     args.update_columns.get_or_init(|| columns);
                     parsed
                 };

@@ -101,7 +101,7 @@ async fn upload(console: &Console, request: Request) -> Result<Response, ApiErro
 }
 
 async fn preview(console: &Console, file: &[u8], updates_users: bool) -> Result<Response, ApiError> {
-    let (parsed, columns) = parse(console, file).await?;
+    let (parsed, columns) = parse(console, file, updates_users).await?;
     let mut page = PreviewPage::new(console.frame(Here::People, ""), columns.clone());
     match parsed {
         Err(errors) => page.report.errors = errors,
@@ -148,7 +148,9 @@ async fn confirm(console: &Console, request: Request) -> Result<Response, ApiErr
     let file = with_context(console, |on| console.session.open_form_file(on, PAGE, sealed));
     let expired = || ApiError::new(400, "invalid", console.app.text.import.expired().plain());
     let (file, plan) = (file.ok_or_else(expired)?, form.get("plan"));
-    let Ok(mut source) = parse(console, &file).await?.0 else { return preview(console, &file, plan.is_some()).await };
+    let Ok(mut source) = parse(console, &file, plan.is_some()).await?.0 else {
+        return preview(console, &file, plan.is_some()).await;
+    };
     // The previewed differences are applied, and not those to the current state.
     let mut updates = Vec::new();
     if let Some(sealed) = plan {
@@ -179,13 +181,14 @@ async fn confirm(console: &Console, request: Request) -> Result<Response, ApiErr
     Ok(render(&ResultPage { frame: console.frame(Here::People, ""), report, offer }))
 }
 
-async fn parse(console: &Console, bytes: &[u8]) -> Result<(Parsed, Vec<Column>), ApiError> {
+async fn parse(console: &Console, bytes: &[u8], updates_users: bool) -> Result<(Parsed, Vec<Column>), ApiError> {
     let too_large = || ApiError::from(read::Unread::TooLarge);
     if bytes.len() > MAX_FILE_BYTES {
         return Err(too_large());
     }
     let files = [File { name: "CSV".to_owned(), bytes: Zeroizing::new(bytes.to_vec()) }];
-    let read = console.app.blocking_pool.compute(move || csv::read_with_columns(&files)).await;
+    let reader = if updates_users { csv::read_for_update } else { csv::read_with_columns };
+    let read = console.app.blocking_pool.compute(move || reader(&files)).await;
     let (parsed, columns) = read.ok_or(Unavailable::Busy)?;
     if let Ok(source) = &parsed {
         let Records { users, groups, .. } = &source.records;
