@@ -180,3 +180,14 @@ async fn truncated_row_is_imported_but_rejected_in_an_update() {
         assert_eq!(page.contains("groups: − crew"), status == 200, "{page}");
     }
 }
+
+#[tokio::test]
+async fn preview_of_an_update_lists_only_the_claims_that_change() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    import(&mut alice, "username,claims.site,claims.team,claims.desk\neva,Oslo,Payroll,Window\n").await;
+    let file = "username,claims.site,claims.team,claims.floor\neva,Rome,Payroll,Top\n";
+    let page = html(&alice.upload("/ui/import", &[("update", "yes")], file).await.expect(200));
+    assert!(page.contains("claims.site: Oslo → Rome") && page.contains("claims.floor: – → Top"), "{page}");
+    assert!(!page.contains("Payroll") && !page.contains("Window"), "{page}");
+}

@@ -80,6 +80,9 @@ impl BulkEdit {
         }
         let (old, new) = (json!(user.profile), json!(new));
         profile.retain(|field, _| old[field] != new[field]);
+        if let Some(Value::Object(claims)) = profile.get_mut("claims") {
+            claims.retain(|claim, _| old["claims"][claim] != new["claims"][claim]);
+        }
         let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect();
         // A configuration can lift its own restriction, so this one is written too.
         let is_settled = user.is_disabled && !view.is_restricted_by_apply(crate::state::status::USERS, name);

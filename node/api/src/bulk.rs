@@ -153,7 +153,20 @@ impl BulkAction {
         };
         let mut lines = Vec::new();
         for (field, new) in &edit.profile {
-            lines.push(format!("{field}: {} → {}", text(edit.before.get(field)), text(Some(new))));
+            let old = edit.before.get(field);
+            let Value::Object(members) = new else {
+                lines.push(format!("{field}: {} → {}", text(old), text(Some(new))));
+                continue;
+            };
+            // An object is a merge patch, so the members that it omits keep their values.
+            for (key, new) in members {
+                let old = match old.and_then(|old| old.get(key)) {
+                    // A single value is stored as a list.
+                    Some(Value::Array(values)) if values.len() == 1 && !new.is_array() => values.first(),
+                    old => old,
+                };
+                lines.push(format!("{field}.{key}: {} → {}", text(old), text(Some(new))));
+            }
         }
         lines.extend(edit.add_groups.iter().map(|group| format!("groups: + {group}")));
         lines.extend(edit.remove_groups.iter().map(|group| format!("groups: − {group}")));
