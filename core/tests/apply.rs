@@ -467,6 +467,18 @@ fn first_audience_outside_the_files_stays() {
 }
 
 #[test]
+fn cleared_audience_is_a_replacement_and_a_narrowed_one_is_a_restriction() {
+    let files = with_wiki("audience", json!(["x", "y"]));
+    let mut world = applied();
+    apply(&mut world, &files, "");
+    for (audience, note) in [(json!(["x"]), "field_changed"), (json!([]), "replacement_kept")] {
+        make(&mut world, &EditClient { id: "wiki".into(), profile: json!({ "audience": audience }) });
+        assert_eq!(apply(&mut world, &files, ""), [note]);
+        assert_eq!(json!(world.view.get::<Client>("wiki").unwrap().audience), audience);
+    }
+}
+
+#[test]
 fn outside_relaxations_are_reversed_and_do_not_block_edits_to_the_files() {
     let files = |uri: &str| json!({ "app/shop": { "for": "everyone", "redirect_uris": [uri], "audience": ["x"] } });
     let mut world = applied();

@@ -74,6 +74,12 @@ impl Editable for Client {
         merge_acs(self, theirs, merger);
     }
 
+    fn restore_emptied_lists(&mut self, wanted: &Client) {
+        if self.audience.is_empty() {
+            self.audience.clone_from(&wanted.audience);
+        }
+    }
+
     fn is_safe(&self, sources: &[&Client]) -> bool {
         let is_new = |test: &dyn Fn(&Client) -> bool| test(self) && !sources.iter().any(|source| test(source));
         let hazards: [fn(&Client) -> bool; 7] = [

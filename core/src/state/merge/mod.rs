@@ -39,6 +39,9 @@ pub(crate) trait Editable: Member + Clone {
     /// For a unit of which a configuration edited only one part, keeps the protective changes to the other parts.
     fn keep_unedited_parts(&mut self, _applied: &Self, _current: &Self, _merger: &Merger<'_>) {}
 
+    /// Restores the `wanted` value of each list that became empty, if an empty list stands for a different grant.
+    fn restore_emptied_lists(&mut self, _wanted: &Self) {}
+
     /// Whether a merged value is consistent, and not laxer than all the values from which it was made.
     fn is_safe(&self, _sources: &[&Self]) -> bool {
         true
@@ -124,5 +127,7 @@ pub(crate) fn keep_protective_changes<T: Editable>(
         // An invalid value in the files is reported by the request that stores it.
         (!has_rivals && (is_usable(&value, &[wanted, current]) || wanted.check().is_err())).then_some(value)
     })?;
-    Some((kept, merge(Rivals::Ours, Side::Both).0))
+    let mut stricter = merge(Rivals::Ours, Side::Both).0;
+    stricter.restore_emptied_lists(wanted);
+    Some((kept, stricter))
 }
