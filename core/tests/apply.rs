@@ -304,6 +304,30 @@ fn administrator_can_take_over_a_disabling() {
 }
 
 #[test]
+fn update_from_a_file_takes_over_a_disabling() {
+    let mut world = applied();
+    apply(&mut world, &with(json!({ "user/ada": null })), "");
+    let update =
+        |world: &World| BulkEdit::plan(&world.view, "ada", Default::default(), None, true).unwrap().steps("ada");
+    let planned = update(&world);
+    let [BulkStep::Status(disable)] = planned.as_slice() else { panic!("{planned:?}") };
+    make(&mut world, disable);
+    assert!(update(&world).is_empty());
+    assert_eq!(apply(&mut world, &files(), ""), ["disabled"]);
+    assert!(world.view.user("ada").unwrap().is_disabled);
+}
+
+#[test]
+fn deleted_user_with_a_scheduled_offboarding_is_not_created_again() {
+    let mut world = applied();
+    let at = NOW.after(std::time::Duration::from_secs(3600));
+    make(&mut world, &ScheduleOffboarding { name: "ada".into(), at, by: Actor::Operator });
+    apply(&mut world, &with(json!({ "user/ada": null, "user/bob": null })), "delete");
+    assert_eq!(apply(&mut world, &files(), ""), ["deleted"]);
+    assert!(world.view.user("ada").is_none() && world.view.user("bob").is_some());
+}
+
+#[test]
 fn files_change_their_own_denials_and_secret() {
     let mut world = applied();
     let first = secret(&world);

@@ -13,6 +13,7 @@ use tempfile::TempDir;
 
 use crate::common::trio::{eventually, with_input};
 use crate::common::{Process, at, free_address, symbolon};
+use crate::settings_general::first_backup;
 
 const PASSPHRASE: &str = "correct horse battery";
 
@@ -163,6 +164,28 @@ fn a_node_comes_back_from_one_file() {
     assert!(users.contains("monday") && !users.contains("tuesday"), "{users}");
     let config = home.at("elsewhere/symbolon.toml");
     assert!(succeeds(&["--config", &config, "audit"]).contains("restore_backup"));
+}
+
+#[test]
+fn scheduled_backups_restore_a_node_with_and_without_a_key() {
+    for (option, target) in [("", "n1"), ("\nbackup_key_file = \"backup.key\"", "elsewhere")] {
+        let home = Home::new();
+        fs::copy(home.at("key"), home.at("n1/backup.key")).unwrap();
+        let config = fs::read_to_string(home.config()).unwrap();
+        fs::write(home.config(), config.replace("[node]", &format!("[node]{option}"))).unwrap();
+        let running = home.serve("n1");
+        home.add("monday");
+        succeeds(&["--config", &home.config(), "settings", "set", "backups", "interval_hours=24"]);
+        fs::copy(first_backup(&home.0.path().join("n1/data/backups")), home.at("scheduled.tar")).unwrap();
+        home.add("tuesday");
+        drop(running);
+
+        let restored = home.restore("scheduled.tar", target, &["--force"]);
+        assert!(restored.status.success(), "{}", said(&restored));
+        let _running = home.serve(target);
+        let users = home.users(target);
+        assert!(users.contains("monday") && !users.contains("tuesday"), "{users}");
+    }
 }
 
 #[test]

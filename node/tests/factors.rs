@@ -14,6 +14,7 @@ use symbolon_core::oauth::challenge;
 use symbolon_core::time::Wall;
 
 use crate::common::browser::{Browser, ISSUER, html, value};
+use crate::common::smtp::{PLAIN, Smtp};
 use crate::common::{self, Answer, FORM, World};
 use crate::software_key::SoftwareKey;
 
@@ -325,4 +326,50 @@ fn onward(page: &Answer) -> String {
     let html = html(page).replace("&#38;", "&");
     let (_, next) = html.split_once("0;url=").expect("it goes on");
     next.split('"').next().expect("it ends").to_owned()
+}
+
+async fn expect_notification(server: &mut Smtp, events: &[&str]) {
+    let mail = server.next().await;
+    let [text, _] = mail.parts();
+    assert_eq!(mail.to, "TO:<robert@example.org>");
+    assert!(events.iter().all(|event| text.contains(event)), "{events:?}: {text}");
+}
+
+#[tokio::test]
+async fn each_factor_change_sends_one_email_and_a_sign_in_sends_none() {
+    let dir = common::directory();
+    let mut server = Smtp::start(&dir.path().join("node/tls"), PLAIN).await;
+    let url = server.url();
+    let options = [
+        ("SYMBOLON_HTTP__PLAIN", "true"),
+        ("SYMBOLON_CLUSTER__ISSUER", ISSUER),
+        ("SYMBOLON_MAIL__SERVER", url.as_str()),
+        ("SYMBOLON_MAIL__FROM", "login@example.org"),
+    ];
+    let world = World::of(dir, &options).await;
+    world.login("alice", "alice123").await.expect(200);
+    let address = json!({ "email": "robert@example.org", "email_verified": true });
+    world.json("PATCH", "/api/admin/users/bob", Some(address)).await.expect(204);
+    let settings = json!({ "values": { "notify_credential_changes": true } });
+    world.json("PATCH", "/api/admin/settings/accounts", Some(settings)).await.expect(200);
+
+    let mut bob = Browser::new(&world);
+    bob.password("bob").await.expect(200);
+    let (_, codes) = turn_on(&mut bob).await;
+    expect_notification(&mut server, &["app was set up", "recovery codes were created"]).await;
+
+    // This rewrites the stored recovery codes. An email about it would arrive before the next one.
+    let mut bob = Browser::new(&world);
+    bob.password("bob").await.expect(303);
+    bob.post("/ui/sign-in/second", &[("request", "to=/ui/account"), ("code", &codes[0])]).await.expect(200);
+
+    let options = bob.json("/ui/account/passkeys", json!({})).await.expect(200).json();
+    let passkey = json!({ "name": "Laptop", "credential": SoftwareKey::new(7, "id.example").create_json(&options) });
+    bob.json("/ui/account/passkeys/answer", passkey).await.expect(200);
+    expect_notification(&mut server, &["passkey was added"]).await;
+    bob.post("/ui/account/recovery-codes", &[]).await.expect(200);
+    expect_notification(&mut server, &["recovery codes were created"]).await;
+    world.json("DELETE", "/api/admin/users/bob/factors", None).await.expect(204);
+    expect_notification(&mut server, &["app was removed", "passkeys were removed", "turned off or reset"]).await;
+    assert!(server.is_empty());
 }

@@ -13,7 +13,8 @@ fn files(directory: &Path) -> Vec<PathBuf> {
     fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
-fn first_backup(directory: &Path) -> String {
+/// Waits for a scheduled backup, and returns its path.
+pub fn first_backup(directory: &Path) -> String {
     let find = || files(directory).into_iter().find(|path| path.extension().is_some_and(|it| it == "tar"));
     eventually("a backup is written", || find().is_some());
     find().expect("a backup").display().to_string()
