@@ -70,6 +70,12 @@ def use_phone_menu(company: Company, admin: Employee) -> None:
         admin.look("menu")
         admin.press("Users")
         admin.see("Users")
+        admin.open("/ui/settings")
+        assert admin.page.locator("nav.tabs").evaluate("tabs => tabs.offsetHeight") < 72, "the tabs must fit in one row"
+        admin.press("All settings")
+        admin.look("settings-menu")
+        admin.press("Backups")
+        admin.see("Backups")
     finally:
         admin.page.set_viewport_size({"width": 1280, "height": 800})
 

@@ -401,7 +401,7 @@ texts! {
         withdraw_key(node), withdraw_lead(node), withdraw_why, withdraw_it, cancel, key_replaced, key_withdrawn
     }
     settings_tabs: SettingsTabs {
-        title, site, mail, providers, directory, policies,
+        title, all, site, mail, providers, directory, policies,
         accounts, lifetimes, backups, audit, keycloak, tokens
     }
     settings: SettingsTexts {
