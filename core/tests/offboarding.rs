@@ -165,3 +165,17 @@ fn full_schedule_accepts_only_changes_of_dates() {
     assert!(cluster.ask(0, ScheduleOffboarding { name: "ada".into(), ..in_seconds(&cluster, 90) }).is_err());
     cluster.ask(0, in_seconds(&cluster, 90)).unwrap();
 }
+
+#[test]
+fn file_that_disables_a_disabled_user_wins_over_a_concurrent_enabling() {
+    let mut cluster = scheduled(2);
+    cluster.run_ms(70_000);
+    cluster.split(0, 1, true);
+    cluster.ask(0, SetDisabled { name: "eva".into(), disabled: false }).unwrap();
+    let edit = BulkEdit::plan(&cluster.nodes[1].view, "eva", Default::default(), None, true).unwrap();
+    let Some(BulkStep::Status(disable)) = edit.steps("eva").pop() else { panic!("{edit:?}") };
+    cluster.ask(1, disable).unwrap();
+    cluster.split(0, 1, false);
+    cluster.run_ms(60_000);
+    assert_eq!(disabled(&cluster), [true; 2]);
+}

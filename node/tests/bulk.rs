@@ -191,3 +191,14 @@ async fn preview_of_an_update_lists_only_the_claims_that_change() {
     assert!(page.contains("claims.site: Oslo → Rome") && page.contains("claims.floor: – → Top"), "{page}");
     assert!(!page.contains("Payroll") && !page.contains("Window"), "{page}");
 }
+
+#[test]
+fn taking_over_a_disabling_from_apply_is_reported_as_a_change() {
+    let solo = Solo::start("");
+    let files = tempfile::tempdir().unwrap();
+    std::fs::write(files.path().join("main.toml"), "name = 'main'\n[users.eva]\ndisabled = true\n").unwrap();
+    solo.tells(&["apply", files.path().to_str().unwrap(), "--yes"], "");
+    for outcome in ["changed", "skipped"] {
+        assert_eq!(solo.tells(&["user", "bulk", "disable", "eva", "--yes"], "")[0]["outcome"], outcome);
+    }
+}

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::users::changed;
-use super::{EditUser, SetDisabled, SetMembership};
+use super::{EditUser, SetDisabled, SetMembership, must_repeat_denials};
 use crate::ask::Refusal;
-use crate::state::{Claimant, Group, Member, Namespace, Profile, User, View};
+use crate::state::{Claimant, Group, Member, Namespace, Profile, User, View, status};
 
 /// Differences to apply to a user. Groups have their original names.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -84,8 +84,7 @@ impl BulkEdit {
             claims.retain(|claim, _| old["claims"][claim] != new["claims"][claim]);
         }
         let before = profile.keys().map(|field| (field.clone(), old[field].clone())).collect();
-        // A configuration can lift its own restriction, so this one is written too.
-        let is_settled = user.is_disabled && !view.is_restricted_by_apply(crate::state::status::USERS, name);
+        let is_settled = user.is_disabled && !must_repeat_denials(view, status::USERS, name);
         let disabled = (disabled && !is_settled).then_some(true);
         let mut edit = BulkEdit { profile, before, disabled, ..BulkEdit::default() };
         if let Some(groups) = groups {

@@ -212,6 +212,9 @@ async fn edit(app: &App, admin: Admin, request: &BulkRequest, differences: &User
         }
     }
     let result = match user.revision(&app.handle.view()) == before {
+        true if edit.disabled == Some(true) && receipt.changed => {
+            BulkResult::new("changed", "the user was already disabled on this node, and was disabled again")
+        }
         true => BulkResult::new("skipped", "no change was needed"),
         false => BulkResult::new("changed", ""),
     };
