@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use symbolon_core::admin::*;
-use symbolon_core::ask::{Actor, Change, Context, Known, Refusal};
+use symbolon_core::ask::{Actor, Change, Context, Decision, Known, Refusal};
 use symbolon_core::config::Config;
 use symbolon_core::login::session;
 use symbolon_core::replica::Table;
@@ -178,4 +178,21 @@ fn file_that_disables_a_disabled_user_wins_over_a_concurrent_enabling() {
     cluster.split(0, 1, false);
     cluster.run_ms(60_000);
     assert_eq!(disabled(&cluster), [true; 2]);
+}
+
+#[test]
+fn due_or_completed_offboarding_cannot_be_canceled_or_postponed() {
+    let mut cluster = scheduled(1);
+    let (node, postpone) = (&cluster.nodes[0], in_seconds(&cluster, 600));
+    let due = node.view.offboarding_schedule("eva").unwrap().at;
+    for (wall, is_accepted) in [(Wall(due.0 - 1), true), (due, false)] {
+        let mut now = cluster.now(0);
+        now.wall = wall;
+        let on = Context { state: &node.view, known: &Known::default(), now, crypto: &node.crypto };
+        assert_eq!([cancel().judge(&on).is_ok(), postpone.judge(&on).is_ok()], [is_accepted; 2]);
+    }
+    cluster.run_ms(70_000);
+    assert!(cluster.ask(0, postpone).is_err());
+    cluster.ask(0, SetDisabled { name: "eva".into(), disabled: false }).unwrap();
+    cluster.ask(0, in_seconds(&cluster, 600)).unwrap();
 }

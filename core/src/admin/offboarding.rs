@@ -106,6 +106,7 @@ impl Decision for ScheduleOffboarding {
         if pending.is_some_and(|pending| pending.at == self.at) {
             return Ok(((), Vec::new()));
         }
+        check_not_in_effect(on, name)?;
         if self.at <= on.now.wall || self.at > on.now.wall.after(MAX_NOTICE) {
             return Err(Invalid::new("at", "choose a time in the next ten years, or offboard the user now").into());
         }
@@ -139,12 +140,22 @@ impl Decision for CancelOffboarding {
 
     fn judge(&self, on: &Context<'_>) -> Decided {
         on.state.user(&self.name).ok_or_else(|| Refusal::not_found("user", self.name.as_str()))?;
-        let removal = Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name);
-        if removal.is_none() && on.state.offboarding_record(&self.name).is_some() {
-            return Err(
-                Invalid::new("user", "the offboarding has already taken place: enable the user instead").into()
-            );
+        check_not_in_effect(on, &self.name)?;
+        Ok(((), Vec::from_iter(Change::remove_if_present::<OffboardingSchedule>(on.state, &self.name))))
+    }
+}
+
+/// Refuses to change an offboarding whose time has come. Until maintenance has run it, only the schedule causes the
+/// user's credentials to be rejected, so a change would make them valid again.
+fn check_not_in_effect(on: &Context<'_>, name: &str) -> Result<(), Invalid> {
+    match on.state.offboarding_schedule(name) {
+        Some(pending) if pending.at <= on.now.wall => Err(Invalid::new(
+            "user",
+            "the offboarding is already due: wait until the user is disabled, then enable the user",
+        )),
+        None if on.state.offboarding_record(name).is_some() => {
+            Err(Invalid::new("user", "the offboarding has already taken place: enable the user instead"))
         }
-        Ok(((), Vec::from_iter(removal)))
+        _ => Ok(()),
     }
 }
