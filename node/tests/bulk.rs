@@ -202,3 +202,15 @@ fn taking_over_a_disabling_from_apply_is_reported_as_a_change() {
         assert_eq!(solo.tells(&["user", "bulk", "disable", "eva", "--yes"], "")[0]["outcome"], outcome);
     }
 }
+
+#[tokio::test]
+async fn known_address_neither_creates_a_duplicate_nor_loses_its_verification() {
+    let world = World::of(directory(), &OPTIONS).await;
+    let mut alice = administrator(&world).await;
+    import(&mut alice, "username,email,email_verified\ntom,tom@example.org,yes\n").await;
+    for (row, status, has_changes) in [("berg,Tom", 400, false), ("tom,Tom", 200, false), ("berg,berg", 200, true)] {
+        let file = format!("username,email\n{row}@example.org\n");
+        let page = html(&alice.upload("/ui/import", &[("update", "yes")], &file).await.expect(status));
+        assert_eq!(page.contains("name=\"upload\""), has_changes, "{row}");
+    }
+}

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use super::users::changed;
 use super::{EditUser, SetDisabled, SetMembership, must_repeat_denials};
 use crate::ask::Refusal;
+use crate::state::name::form;
 use crate::state::{Claimant, Group, Member, Namespace, Profile, User, View, status};
 
 /// Differences to apply to a user. Groups have their original names.
@@ -70,6 +71,12 @@ impl BulkEdit {
         let user = view.user(name).ok_or_else(|| Refusal::not_found("user", name))?;
         // In an edited export, the flag describes the former address.
         profile.remove("email_verified");
+        // Another spelling of the same address would lose its verification.
+        if let (Some(Value::String(new)), Some(old)) = (profile.get("email"), &user.profile.email)
+            && form(new) == form(old)
+        {
+            profile.remove("email");
+        }
         let mut new = changed(user.profile, &json!(profile))?;
         // A display name that only repeats the given and the family name follows them.
         if user.profile.name.is_none() && new.name == full_name(&new) {

@@ -123,17 +123,26 @@ async fn plan_route(
 pub(in crate::http) async fn plan(app: &App, rows: Vec<UpdateRow>) -> Result<Vec<PlannedRow>, ApiError> {
     let view = current_view(app)?;
     let compare = move |row: UpdateRow| {
-        if view.find_user(&row.name).is_none() && view.is_address_in_use(&row.name) {
-            let error = Some(reason("this email address is unverified or shared: identify the user by username"));
-            return PlannedRow { username: Some(row.name), error, ..PlannedRow::default() };
-        }
-        let Some(name) = view.find_user(&row.name) else { return PlannedRow::default() };
+        let Some(name) = view.find_user(&row.name) else { return plan_new_user(&view, row) };
         let refused =
             |refusal: Refusal| PlannedRow { error: Some(reason(&refusal.to_string())), ..PlannedRow::default() };
         PlannedRow { username: Some(name.to_string()), ..plan_row(&view, &name, row).unwrap_or_else(refused) }
     };
     let planned = app.blocking_pool.compute(move || Vec::from_iter(rows.into_iter().map(compare)));
     Ok(planned.await.ok_or(Unavailable::Busy)?)
+}
+
+/// Refuses a row that probably means an existing user, who would stay unchanged beside a duplicate.
+fn plan_new_user(view: &View, row: UpdateRow) -> PlannedRow {
+    let email = row.profile.get("email").and_then(|email| email.as_str());
+    let error = if view.is_address_in_use(&row.name) {
+        reason("this email address is unverified or shared: identify the user by username")
+    } else if email.is_some_and(|email| view.is_address_in_use(email)) {
+        reason("another user has this email address: correct the username, or import this row without updating users")
+    } else {
+        return PlannedRow::default();
+    };
+    PlannedRow { username: Some(row.name), error: Some(error), ..PlannedRow::default() }
 }
 
 fn plan_row(view: &View, name: &str, row: UpdateRow) -> Result<PlannedRow, Refusal> {
