@@ -126,6 +126,22 @@ async fn a_server_that_hangs_holds_a_bounded_number_of_mails() {
     assert!(server.is_empty());
 }
 
+#[tokio::test(start_paused = true)]
+async fn deferred_notifications_wait_and_leave_room_for_other_mail() {
+    let dir = directory();
+    let server = Smtp::start(&dir.path().join("node/tls"), Manners { is_silent: true, ..PLAIN }).await;
+    let (mailer, meters) = mailer(dir.path(), &server, &[]);
+    let mailer = mailer.pausing(&[Duration::from_secs(86_400)]);
+    for _ in 0..mail::MAX_NOTIFICATIONS {
+        mailer.notify(message("eva@example.org")).await;
+    }
+    let mut next = std::pin::pin!(mailer.notify(message("tom@example.org")));
+    assert!(tokio::time::timeout(Duration::from_secs(10), &mut next).await.is_err());
+    assert!(mailer.post(message("ivo@example.org")));
+    next.await;
+    assert!(!meters.counted().contains("symbolon_mails_total{outcome=\"dropped\"} 1"));
+}
+
 #[tokio::test]
 async fn no_text_of_others_becomes_a_header() {
     let dir = directory();

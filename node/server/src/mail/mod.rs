@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use symbolon_core::mutants::{self, Mutant};
 
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 pub use smtp::{MailError, Smtp, SmtpRelay};
 
@@ -22,6 +22,8 @@ use crate::telemetry::Meters;
 
 /// The maximum number of queued mails. Further ones are not sent.
 pub const MAX_WAITING: usize = 256;
+/// The maximum number of queued notifications. The rest of the queue is reserved for links that users are waiting for.
+pub const MAX_NOTIFICATIONS: usize = MAX_WAITING / 2;
 /// The maximum number of mails that are sent concurrently, not counting slow ones.
 const AT_ONCE: usize = 4;
 /// An attempt that takes longer than this continues, but no longer delays other mails.
@@ -37,6 +39,7 @@ pub struct Mailer {
     server: Arc<dyn Mail>,
     meters: Arc<Meters>,
     room: Arc<Semaphore>,
+    notifications: Arc<Semaphore>,
     ways: Arc<Semaphore>,
     pauses: Arc<[Duration]>,
     /// Set while attempts take too long to wait for, so that a series of requests does not wait for each one.
@@ -55,7 +58,8 @@ impl Mailer {
     /// By this server.
     pub fn new(server: Arc<dyn Mail>, meters: Arc<Meters>) -> Mailer {
         let (room, ways) = (Arc::new(Semaphore::new(MAX_WAITING)), Arc::new(Semaphore::new(AT_ONCE)));
-        Mailer { server, meters, room, ways, pauses: PAUSES.into(), is_slow: Arc::default() }
+        let notifications = Arc::new(Semaphore::new(MAX_NOTIFICATIONS));
+        Mailer { server, meters, room, notifications, ways, pauses: PAUSES.into(), is_slow: Arc::default() }
     }
 
     /// Sets the pauses between delivery attempts.
@@ -87,7 +91,18 @@ impl Mailer {
     /// # Errors
     /// The mail will not be sent.
     pub async fn submit(&self, mail: Message) -> Result<(), NotSent> {
-        let has_failed = self.enqueue(mail).ok_or(NotSent::QueueFull)?;
+        self.await_first_attempt(self.enqueue(mail).ok_or(NotSent::QueueFull)?).await
+    }
+
+    /// Queues a notification once there is room for it. Failures are only logged.
+    pub async fn notify(&self, mail: Message) {
+        let Ok(share) = self.notifications.clone().acquire_owned().await else { return };
+        let Ok(place) = self.room.clone().acquire_owned().await else { return };
+        // Sending one at a time keeps a bulk change from delaying other mail.
+        self.await_first_attempt(self.start_delivery(mail, vec![share, place])).await.ok();
+    }
+
+    async fn await_first_attempt(&self, has_failed: oneshot::Receiver<bool>) -> Result<(), NotSent> {
         if self.is_slow.load(Ordering::Relaxed) {
             return Ok(());
         }
@@ -98,16 +113,25 @@ impl Mailer {
 
     /// Returns `None` if the queue is full. Otherwise the receiver learns whether the first attempt failed permanently.
     fn enqueue(&self, mail: Message) -> Option<oneshot::Receiver<bool>> {
-        let waiting = QueuedMail { to: masked(&mail.to), meters: self.meters.clone(), is_over: false };
         let Ok(place) = self.room.clone().try_acquire_owned() else {
-            waiting.end("dropped", &format!("the mail queue is full ({MAX_WAITING} messages)"));
+            self.track(&mail).end("dropped", &format!("the mail queue is full ({MAX_WAITING} messages)"));
             return None;
         };
+        Some(self.start_delivery(mail, vec![place]))
+    }
+
+    fn track(&self, mail: &Message) -> QueuedMail {
+        QueuedMail { to: masked(&mail.to), meters: self.meters.clone(), is_over: false }
+    }
+
+    /// Sends a mail in the background, and releases the permits after the last attempt.
+    fn start_delivery(&self, mail: Message, permits: Vec<OwnedSemaphorePermit>) -> oneshot::Receiver<bool> {
+        let waiting = self.track(&mail);
         let (server, ways, pauses) = (self.server.clone(), self.ways.clone(), self.pauses.clone());
         let (mail, is_slow) = (Arc::new(mail), self.is_slow.clone());
         let (first, has_failed) = oneshot::channel();
         task::spawn(async move {
-            let _place = place;
+            let _permits = permits;
             let (mut pauses, mut first) = (pauses.iter(), Some(first));
             loop {
                 let began = tokio::time::Instant::now();
@@ -131,7 +155,7 @@ impl Mailer {
                 tokio::time::sleep(*pause).await;
             }
         });
-        Some(has_failed)
+        has_failed
     }
 }
 

@@ -24,8 +24,7 @@ impl Responder {
                 continue;
             }
             let mail = app.compose(Recipient { user, email: address }, "", &About::CredentialsChanged(&events));
-            // Waiting for each first attempt leaves room in the queue during a bulk change. The mailer logs failures.
-            app.mailer.submit(mail).await.ok();
+            app.mailer.notify(mail).await;
         }
     }
 }
