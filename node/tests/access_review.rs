@@ -91,6 +91,11 @@ async fn console_schedules_cancels_and_lists_what_ended() {
     alice.post(path, &[("at", &at), ("zone", "Europe/Berlin")]).await.expect(303);
     alice.post(path, &[("at", &at), ("shown_values", &stale)]).await.expect(409);
     assert!(read(&mut alice, "/ui/access/export").await.contains("-01-31T16:00:00Z"));
+    let (other, own) = (read(&mut alice, path).await, read(&mut alice, "/ui/people/alice/offboard").await);
+    assert!(other.contains("-01-31T16:00\" required"), "{other}");
+    for warning in ["your own account", "created for others"] {
+        assert!(own.contains(warning) && !other.contains(warning), "{warning}");
+    }
     alice.post("/ui/people/bob/cancel-offboarding", &[]).await.expect(303);
     assert!(!read(&mut alice, "/ui/access/offboardings").await.contains("/ui/people/bob"));
     bob.get("/ui/my-apps").await.expect(200);

@@ -140,6 +140,11 @@ impl Zone {
         u64::try_from(self.0.to_timestamp(local).ok()?.as_millisecond()).ok().map(Wall)
     }
 
+    /// Formats a time as [`Zone::parse_local`] reads it.
+    pub(crate) fn format_local(&self, at: Wall) -> String {
+        format!("{}T{}", iso_date(self.local(at)), hour_and_minute(self.local(at)))
+    }
+
     fn offset_s(&self, at: Wall) -> i64 {
         self.0.to_offset(timestamp(at)).seconds().into()
     }

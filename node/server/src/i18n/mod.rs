@@ -358,7 +358,7 @@ texts! {
         authorizations, app_passwords, cleanup, cleanup_lead, app_session, was_used, notified, next_request,
         token_expiry, not_notified, audit_done(person), audit_due(person), audit_scheduled(person, time),
         audit_canceled(person),
-        audit_field
+        audit_field, sent_links, own_account, remove_schedule
     }
     person_questions: PersonQuestions {
         cancel, last_administrator, out, undone, final_end, make_link, link(name), link_lead, link_end, invite(name),

@@ -1,7 +1,7 @@
 //! `symbolon user offboard`.
 
-use serde_json::json;
-use symbolon_api::offboarding::{OffboardingRequest, OffboardingStatus};
+use serde_json::{Value, json};
+use symbolon_api::offboarding::{OffboardingApp, OffboardingRequest, OffboardingStatus};
 use symbolon_core::time::Wall;
 use symbolon_server::date::date_time;
 
@@ -76,9 +76,22 @@ fn print(status: &OffboardingStatus) -> Result<(), Failure> {
     show::line("These apps may keep their own account or session:")?;
     let columns = [
         column("app", "client_id"),
+        field("name"),
         field("protocol"),
-        column("known use", "known_use"),
-        column("session end", "session_end"),
+        column("used recently", "known_use"),
+        column("session", "session_end"),
     ];
-    show::table(&columns, &Vec::from_iter(status.apps.iter().map(|app| json!(app))))
+    show::table(&columns, &Vec::from_iter(status.apps.iter().map(app_row)))
+}
+
+fn app_row(app: &OffboardingApp) -> Value {
+    let mut row = json!(app);
+    row["session_end"] = json!(match app.session_end.as_str() {
+        "notified" => "ends by back-channel logout",
+        "next_request" => "ends at the next request",
+        "token_expiry" => "ends when the token expires",
+        "not_notified" => "continues: end it in the app",
+        other => other,
+    });
+    row
 }

@@ -38,7 +38,7 @@ struct OffboardPage<'a> {
     warnings: Vec<Words<'a>>,
     effects: Vec<Words<'a>>,
     zone: String,
-    typed: &'a str,
+    typed: String,
     problem: String,
     basis: Basis,
 }
@@ -100,7 +100,9 @@ fn page<'a>(console: &'a Console, view: &'a View, user: &'a str, zone: &Zone) ->
     effects.extend(sign_out_effects(console, view, user));
     effects.push(text.person_questions.nothing_lost());
     effects.extend(owner_warning(console, view, user));
-    let warnings = [last_administrator_warning(console, view, user), schedule_note(console, view, user)];
+    effects.extend(view.has_role(user).then(|| text.offboarding.sent_links()));
+    let own_account = (console.session.user == user).then(|| text.offboarding.own_account());
+    let warnings = [own_account, last_administrator_warning(console, view, user), schedule_note(console, view, user)];
     Ok(OffboardPage {
         name: called(view, user),
         back: frame.at(&page_of(user)),
@@ -108,7 +110,7 @@ fn page<'a>(console: &'a Console, view: &'a View, user: &'a str, zone: &Zone) ->
         warnings: warnings.into_iter().flatten().collect(),
         effects,
         zone: zone.name(),
-        typed: "",
+        typed: view.offboarding_schedule(user).map(|pending| zone.format_local(pending.at)).unwrap_or_default(),
         problem: String::new(),
         basis: snapshot(view, user).basis(),
         frame,
@@ -151,8 +153,9 @@ async fn save(console: &Console, user: &str, zone: &Zone, edit: Arc<Edit>) -> Re
     Ok(match saved {
         Ok(((), receipt)) => console.done(&page_of(user), "saved", &receipt),
         Err(message) => {
-            let problem = message.strip_prefix("at: ").unwrap_or(&message).to_owned();
-            again(&OffboardPage { typed, problem, ..page(console, &edit.view, user, zone)? })
+            let problem =
+                message.strip_prefix("at: ").or(message.strip_prefix("user: ")).unwrap_or(&message).to_owned();
+            again(&OffboardPage { typed: typed.to_owned(), problem, ..page(console, &edit.view, user, zone)? })
         }
     })
 }

@@ -94,7 +94,7 @@ impl Act {
                 let own = &console.app.text.offboarding;
                 let mut points = vec![schedule.unwrap_or_else(|| own.not_scheduled())];
                 points.extend((!view.pinned.is_empty()).then(|| own.cancel_lead()));
-                (own.cancel_title(name), points, text.undone(), own.cancel())
+                (own.cancel_title(name), points, text.undone(), own.remove_schedule())
             }
             Act::Delete => {
                 let mut points = signed_out_and(vec![text.delete_lead(), text.delete_name(view.user_name(user))]);
