@@ -128,6 +128,7 @@ async fn export_reads_back_unchanged_and_an_update_writes_only_previewed_differe
     let result = html(&alice.post("/ui/import", &[("upload", &upload), ("plan", &plan)]).await.expect(200));
     assert_eq!(outcomes(&run(&mut alice, &result).await), ["failed", "changed"]);
     assert_eq!(user(&world, "eva").await["groups"], json!(["crew", "staff"]));
+    assert!(html(&alice.get("/ui/people?group=CREW").await).contains("/ui/people?group=crew"));
     assert_eq!(user(&world, "ivo").await["name"], "Ivo Lund");
     assert_eq!(user(&world, "uma").await["groups"], json!(["crew"]));
 }
@@ -141,6 +142,7 @@ async fn large_lists_are_searched_in_parts_and_exported_whole() {
     let part = html(&alice.get("/ui/people?state=invited&sort=name").await.expect(200));
     assert!(part.contains("after=u2497") && part.contains("id=\"unsorted\""), "{part}");
     let sorted = html(&alice.get("/ui/people?q=u&sort=name&after=u2450").await.expect(200));
+    assert!(sorted.contains("href=\"#bulk\""));
     assert!(sorted.contains("/ui/people/u2449\"") && sorted.contains("after=u2400"), "{sorted}");
     assert_eq!(html(&alice.get("/ui/bulk/export?state=not-set-up").await.expect(200)).lines().count(), 2501);
     alice.post("/ui/bulk", &[("action", "disable"), ("all", "yes")]).await.expect(400);
@@ -151,9 +153,12 @@ fn commands_invite_update_and_report_each_failure() {
     let solo = Solo::start("");
     let file = at(solo.dir.path(), "users.csv");
     std::fs::write(&file, "username,name\neva,Eva\n").expect("a writable file");
-    assert_eq!(solo.tells(&["import", "csv", &file, "--invite", "--yes"], "")["results"][0]["outcome"], "link");
+    let invited = solo.tells(&["import", "csv", &file, "--invite", "--yes"], "");
+    assert!(invited["results"][0]["outcome"] == "link" && !invited.to_string().contains("no_password"), "{invited}");
     assert_eq!(solo.tells(&["user", "list", "--status", "invited"], "")[0]["username"], "eva");
     solo.refuses(&["user", "bulk", "disable", "alice", "absent", "eva", "--yes"]);
+    assert_eq!(solo.tells(&["user", "bulk", "invite", "eva", "--yes"], "")[0]["outcome"], "skipped");
+    assert!(solo.refuses(&["user", "list", "--status", "inactive-30"]).contains("days remaining: 30"));
     assert_eq!(solo.runs(&["user", "bulk", "disable", "", "--yes"], "").status.code(), Some(2));
 
     std::fs::write(&file, "username,name,groups\neva,Ev").expect("a writable file");
@@ -161,7 +166,11 @@ fn commands_invite_update_and_report_each_failure() {
 
     std::fs::write(&file, "username,name,disabled\neva,Eva Berg,no\n").expect("a writable file");
     for (flag, name) in [("--plan", "Eva"), ("--yes", "Eva Berg")] {
-        assert_eq!(solo.tells(&["import", "csv", &file, "--update", flag], "")["updates"][0]["username"], "eva");
+        let plan = solo.tells(&["import", "csv", &file, "--update", flag], "");
+        assert!(
+            plan["updates"][0]["username"] == "eva" && plan["notes"].to_string().contains("bulk enable"),
+            "{plan}"
+        );
         let disabled = solo.tells(&["user", "list", "--status", "disabled"], "");
         assert_eq!((&disabled[0]["name"], &disabled[1]), (&json!(name), &Value::Null));
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::ask::Refusal;
 use crate::login::PendingInvitation;
-use crate::state::{Member, Sub, View};
+use crate::state::{Capability, Member, Sub, View};
 use crate::time::Wall;
 
 /// A filter for users. All but [`UserStatus::Disabled`] match only enabled users.
@@ -26,6 +26,20 @@ pub enum UserStatus {
 
 fn days_before(now: Wall, days: u64) -> Wall {
     now.before(Duration::from_secs(days * 24 * 3600))
+}
+
+fn inactivity_unknown(view: &View, days: u64, now: Wall) -> Refusal {
+    let problem = if view.members_without(Capability::SIGN_IN_TIMES).is_empty() {
+        let recorded_s = now.seconds().saturating_sub(view.sign_ins_recorded_since().unwrap_or(now).seconds());
+        let count = days.saturating_sub(recorded_s / (24 * 3600));
+        format!("sign-ins have not been recorded for {days} days yet (days remaining: {count}): use the audit log")
+    } else {
+        format!(
+            "inactive users are known only after all nodes have recorded sign-ins for {days} days: upgrade any older \
+             nodes, and use the audit log until then"
+        )
+    };
+    Refusal::invalid("status", problem)
 }
 
 impl UserStatus {
@@ -51,13 +65,7 @@ impl UserStatus {
                 let names = UserStatus::ALL.map(|(name, _)| name).join(", ");
                 Err(Refusal::invalid("status", format!("{name:?} is not a supported value; use one of: {names}")))
             }
-            Some(UserStatus::Inactive(days)) if !is_recorded(days) => Err(Refusal::invalid(
-                "status",
-                format!(
-                    "inactive users are known only after all nodes have recorded sign-ins for {days} days: upgrade \
-                     any older nodes, and use the audit log until then"
-                ),
-            )),
+            Some(UserStatus::Inactive(days)) if !is_recorded(days) => Err(inactivity_unknown(view, days, now)),
             status => Ok(status),
         }
     }

@@ -100,6 +100,8 @@ pub struct InviteOnce {
 pub enum InvitationOutcome {
     /// The user has a sign-in method.
     AlreadySetUp,
+    /// The user is disabled.
+    Disabled,
     /// A valid invitation was or may have been emailed.
     AlreadyInvited(InvitationDelivery),
     /// The new link, and its creation time.
@@ -125,6 +127,9 @@ impl Decision for InviteOnce {
     fn judge(&self, on: &Context<'_>) -> Decided<InvitationOutcome> {
         if on.state.has_sign_in_method(&self.user) {
             return Ok((InvitationOutcome::AlreadySetUp, Vec::new()));
+        }
+        if on.state.user(&self.user).is_some_and(|user| user.is_disabled) {
+            return Ok((InvitationOutcome::Disabled, Vec::new()));
         }
         let letter = self.request().letter(on, self.address.as_deref())?;
         // A link that was only shown may have been lost with the response.

@@ -293,7 +293,7 @@ texts! {
         excluded(reason), confirm, in_progress, finished, progress(done, count), keep_open, deferred, go_on, stop,
         retry, download, share_links, outcome, waiting, changed, skipped, failed, link_created, emailed, queued,
         unconfirmed, expired, invalid, audit_emailed(person), audit_not_emailed(person),
-        audit_queued(person), audit_shown(person)
+        audit_queued(person), audit_shown(person), go_to_actions
     }
     import: Import {
         button, title, lead, file, limits(size, users, passwords), format(link), show_preview, no_file,

@@ -270,7 +270,7 @@ impl<'a> BulkRun<'a> {
     }
 
     pub(super) async fn apply(&mut self, requests: &[BulkRequest]) -> Result<(), Failure> {
-        let failed = |failure: Failure| BulkResult::new("failed", failure.message());
+        let failed = |failure: Failure| BulkResult::new("failed", failure.message().trim_start_matches("user: "));
         let mut deferred = 0;
         for (index, request) in requests.iter().enumerate() {
             let mut result =

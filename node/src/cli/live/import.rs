@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::json;
 use symbolon_api::bulk::{BulkRequest, PlannedRow};
 use symbolon_api::error::ErrorBody;
-use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Records};
+use symbolon_api::import::{ImportOptions, ImportReport, ImportRequest, Note, Records};
 use symbolon_core::state::name::form;
 use symbolon_import::csv::{self, Column};
 use symbolon_import::{File, MAX_BYTES, Parsed, Source};
@@ -165,6 +165,7 @@ impl ImportArgs {
         let batches = split_import(records, &options).map_err(|errors| Plan::of_errors(errors).fail(node))?;
         let (report, batches) = plan(node, batches).await?;
         let mut plan = Plan { report, notes, updates, ..Plan::default() };
+        self.adjust_advice(&mut plan);
         let new_realm = match realm.zip(realm_args).filter(|_| plan.report.errors.is_empty()) {
             Some((realm, args)) => args.plan(node, realm, &mut plan).await?,
             None => None,
@@ -199,6 +200,18 @@ impl ImportArgs {
             replicated = applied.replicated;
         }
         self.update_and_invite(node, Plan { imported: true, ..plan }, &invitees).await.and(replicated)
+    }
+
+    /// Adapts the plan's notices and notes to `--invite` and `--update`.
+    fn adjust_advice(&self, plan: &mut Plan) {
+        plan.report.notices.retain(|notice| !self.invite || notice.code != "no_password");
+        let is_status = |column: &&csv::Column| {
+            matches!(column.field, Some(csv::Field::Disabled | csv::Field::Status | csv::Field::NewStatus))
+        };
+        if let Some(column) = self.update_columns.get().into_iter().flatten().find(is_status) {
+            let message = "an update never enables a user: use `symbolon user bulk enable`".to_owned();
+            plan.notes.push(Note { location: format!("column {}", column.header), message });
+        }
     }
 
     fn is_skipped(&self, name: &str) -> bool {

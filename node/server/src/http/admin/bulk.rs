@@ -238,6 +238,7 @@ async fn invite(app: Arc<App>, admin: Admin, request: BulkRequest, replaces: Opt
     let unchanged = Precondition::unchanged(Editable::User(user.clone()), &view);
     let (outcome, receipt) = change(&app, admin.clone().provided(unchanged), question, &wait).await?;
     let result = match (outcome, address) {
+        (InvitationOutcome::Disabled, _) => BulkResult::new("skipped", "disabled users are not invited"),
         (InvitationOutcome::AlreadySetUp, _) => BulkResult::new("skipped", "the user is already set up"),
         (InvitationOutcome::AlreadyInvited(InvitationDelivery::Unconfirmed), _) => unconfirmed(),
         (InvitationOutcome::AlreadyInvited(_), _) => {

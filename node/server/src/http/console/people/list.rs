@@ -103,10 +103,10 @@ struct PersonRow<'a> {
     checkbox: String,
 }
 
-/// The groups with a word that starts with the search text. Helpers may not list groups.
+/// The groups with a word that starts with the search text or an unknown group's name. Helpers may not list groups.
 fn called_groups<'a>(console: &Console, view: &'a View, wanted: &PeopleFilter) -> Vec<(&'a str, String)> {
-    let typed = form(&wanted.typed);
-    if typed.is_empty() || !wanted.group.is_empty() || !console.is_admin() {
+    let typed = form(if wanted.group.is_empty() { &wanted.typed } else { &wanted.group });
+    if typed.is_empty() || view.get::<Group>(&wanted.group).is_some() || !console.is_admin() {
         return Vec::new();
     }
     let is_called = |group: &str| {
