@@ -70,3 +70,24 @@ async fn console_and_export_show_values_but_no_secrets() {
         assert!(log.contains("Password") && !log.contains("secret phrase") && !log.contains("argon2"), "{log}");
     }
 }
+
+#[tokio::test]
+async fn account_changes_are_limited_per_user_but_revocations_still_work() {
+    let world = world().await;
+    let [mut bob, mut phone, mut alice] = [(); 3].map(|()| Browser::new(&world));
+    bob.password("bob").await;
+    phone.password("bob").await;
+    alice.password("alice").await;
+    // A request that changes nothing does not count.
+    for number in [0, 0].into_iter().chain(1..200) {
+        bob.post("/ui/account/name", &[("name", &format!("Bob {number}"))]).await.expect(303);
+    }
+    bob.post("/ui/account/name", &[("name", "Robert")]).await.expect(429);
+    phone.post("/ui/account/second-step/stop", &[]).await.expect(429);
+    bob.post("/ui/account/email/cancel", &[]).await.expect(303);
+    alice.post("/ui/account/name", &[("name", "Alicia")]).await.expect(303);
+
+    bob.post("/ui/account/sign-out", &[]).await.expect(200);
+    phone.get("/ui/account").await.expect(303);
+    assert!(latest(&world, "end_sessions").await["entry_id"].is_null());
+}

@@ -231,6 +231,11 @@ pub trait AnyQuestion: Send + Sync {
         None
     }
 
+    /// Whether the request's audit entry stays on this node, whatever its action.
+    fn is_routine(&self) -> bool {
+        false
+    }
+
     /// [`Question::decide`].
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer>;
 }

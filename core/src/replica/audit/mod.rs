@@ -53,7 +53,8 @@ impl Replica {
         {
             entry.add_user(before, &user);
         }
-        self.draft(action, entry, changes)
+        let draft = self.draft(action, entry, changes);
+        if question.is_routine() { AuditDraft { before: None, ..draft } } else { draft }
     }
 
     /// Begins the entry for something that the operator causes without a request.

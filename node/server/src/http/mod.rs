@@ -97,6 +97,8 @@ struct App {
     email_confirmations: limit::Limiter<String>,
     /// Limits the security notifications to one user.
     notifications: limit::Limiter<String>,
+    /// Limits one user's changes to their own account.
+    account_changes: limit::Limiter<String>,
     name_alarms: ops::names::NameAlarms,
     handover: tokio::sync::Mutex<peer::audit_repair::Handover>,
     callers: Arc<Callers>,
@@ -190,6 +192,7 @@ impl Responder {
             mailed_links: limit::Limiter::new(mails::LINKS_BURST, key),
             email_confirmations: limit::Limiter::new(account::profile::CONFIRMATIONS_BURST, key),
             notifications: limit::Limiter::new(account::notifications::BURST, key),
+            account_changes: limit::Limiter::new(account::rate_limit::BURST, key),
             name_alarms: Default::default(),
             handover: Default::default(),
             meters,
@@ -441,7 +444,7 @@ impl App {
         question: Q,
         concern: Option<WriteConcern>,
     ) -> Result<(Q::Answer, Receipt), Unavailable> {
-        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern).await?;
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), concern, false).await?;
         Ok((ask::typed::<Q>(answer), receipt))
     }
 
@@ -451,12 +454,13 @@ impl App {
         actor: Actor,
         question: Box<dyn AnyQuestion>,
         concern: Option<WriteConcern>,
+        is_routine: bool,
     ) -> Result<(AnyAnswer, Receipt), Unavailable> {
         let patience = ASK_TIMEOUT + concern.map_or(Duration::ZERO, |concern| concern.within);
         let probe = revocation_probe::RevocationProbe::default();
         // An anonymous actor already contains its address.
         let client = task::client_address().filter(|_| actor.address().is_none());
-        let question = revocation_probe::wrap(question, concern.map(|_| probe.clone()), client);
+        let question = revocation_probe::wrap(question, concern.map(|_| probe.clone()), client, is_routine);
         let answer = tokio::time::timeout(patience, self.handle.ask_any(actor, question, concern)).await;
         let (answer, receipt) =
             answer.unwrap_or_else(|_| Err(Unavailable::Down("timed out waiting for the disk".into())))?;

@@ -1,4 +1,4 @@
-//! Detects whether a question's changes are a revocation, for its receipt, and attaches the client's address.
+//! Detects whether a question's changes are a revocation, for its receipt, and attaches what the audit log needs.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -21,14 +21,20 @@ pub(super) fn wrap(
     question: Box<dyn AnyQuestion>,
     probe: Option<RevocationProbe>,
     client: Option<IpAddr>,
+    is_routine: bool,
 ) -> Box<dyn AnyQuestion> {
-    if probe.is_none() && client.is_none() { question } else { Box::new(Probed { question, probe, client }) }
+    if probe.is_none() && client.is_none() && !is_routine {
+        question
+    } else {
+        Box::new(Probed { question, probe, client, is_routine })
+    }
 }
 
 struct Probed {
     question: Box<dyn AnyQuestion>,
     probe: Option<RevocationProbe>,
     client: Option<IpAddr>,
+    is_routine: bool,
 }
 
 // A method with a default must be forwarded too.
@@ -52,6 +58,10 @@ impl AnyQuestion for Probed {
 
     fn client_address(&self) -> Option<String> {
         self.client.map(|address| address.to_string())
+    }
+
+    fn is_routine(&self) -> bool {
+        self.is_routine
     }
 
     fn decide_any(&self, on: &Context<'_>) -> Outcome<AnyAnswer> {

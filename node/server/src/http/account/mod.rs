@@ -6,6 +6,7 @@ pub(super) mod enrolment;
 mod form;
 pub(super) mod notifications;
 pub(super) mod profile;
+pub(super) mod rate_limit;
 pub(super) mod ways_in;
 
 use std::net::SocketAddr;
@@ -242,8 +243,10 @@ impl Person {
         Q: Question<Answer = Result<T, AccountFault>>,
     {
         let actor = Actor::User(self.session.user.clone());
-        let (answer, receipt) =
-            self.app.ask(actor.clone(), Conditional(preconditions, question), Some(soon())).await?;
+        let (answer, receipt) = self
+            .app
+            .change_own_account(&self.session.user, Conditional(preconditions, question), Some(soon()))
+            .await?;
         let answer = answer?;
         if let Err(fault) = &answer {
             self.app.note_refusal(&actor, Q::NAME, self.session.user.clone(), &fault.to_string());
@@ -288,7 +291,10 @@ impl Person {
             403 => sign_in_again(&self.app),
             503 => not_now(&self.app, &error.message),
             401 => self.again(self.app.text.account.too_late()),
-            _ => self.again(self.app.text.account.refused(&*self.app.text.say(&error.message))),
+            status => {
+                let page = self.again(self.app.text.account.refused(&*self.app.text.say(&error.message)));
+                if status == 429 { (StatusCode::TOO_MANY_REQUESTS, page).into_response() } else { page }
+            }
         }
     }
 
@@ -479,7 +485,7 @@ async fn show(
 
 async fn sign_out_everywhere(AccountForm(Person { app, session, .. }, _): AccountForm) -> Result<Response, Instead> {
     let question = EndSessions { user: session.user.clone() };
-    match app.ask(Actor::User(session.user.clone()), question, Some(soon())).await {
+    match app.revoke_own_access(&session.user, question).await {
         Ok((Ok(()), _)) => {
             app.tell_all_apps(&session.user);
             Ok(leave(&app, Some(session), None).await)
@@ -495,7 +501,7 @@ async fn end_session(AccountForm(person, form): AccountForm) -> Result<Response,
     let over = || person.again(app.text.sessions.already_over());
     let sid = session_id(form.get("end").unwrap_or_default()).ok_or_else(over)?;
     let question = EndListedSession { user: user.clone(), sid };
-    match app.ask(Actor::User(user.clone()), question, Some(soon())).await {
+    match app.revoke_own_access(user, question).await {
         Ok((Ok(()), _)) => {
             app.tell_apps(sid);
             Ok(go(&format!("{}/ui/account?done=session-ended", app.site().root)))
@@ -508,7 +514,7 @@ async fn end_session(AccountForm(person, form): AccountForm) -> Result<Response,
 /// Takes away an app's access to the account. That takes no fresh sign-in, since nobody gains anything by it.
 async fn remove_app(AccountForm(Person { app, session, .. }, form): AccountForm) -> Result<Response, Instead> {
     let question = TakeBack { user: session.user.clone(), client: form.get("remove").unwrap_or_default().to_owned() };
-    match app.ask(Actor::User(session.user), question, Some(soon())).await {
+    match app.revoke_own_access(&session.user, question).await {
         Ok(_) => Ok(go(&format!("{}/ui/account?done=app-removed", app.site().root))),
         Err(unavailable) => Err(not_now(&app, &unavailable.to_string())),
     }

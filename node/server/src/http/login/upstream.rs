@@ -249,13 +249,15 @@ async fn finish_tie(
         Err(error) if error.status == 503 => return not_now(app, &error.message),
         Err(_) => return cannot(app, UpstreamFault::Stale),
     };
-    match app.ask(Actor::User(session.user.clone()), TieUpstream { who, session }, None).await {
+    let user = session.user.clone();
+    match app.change_own_account(&user, TieUpstream { who, session }, None).await {
         Ok((Ok(()), _)) => {
             let (headline, lead) = (app.text.upstreams.done(), app.text.upstreams.done_lead());
             render(&UpstreamPage { site: app.site(), headline, lead, action: None })
         }
         Ok((Err(fault), _)) => cannot(app, fault),
-        Err(unavailable) => not_now(app, &unavailable.to_string()),
+        Err(error) if error.status == 503 => not_now(app, &error.message),
+        Err(error) => error.into_response(),
     }
 }
 

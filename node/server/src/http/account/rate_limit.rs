@@ -1,0 +1,59 @@
+//! Limits the replicated audit entries that users cause with changes to their own accounts. Only age deletes those.
+
+use symbolon_core::ask::{self, Actor, Question, Receipt, Unavailable, WriteConcern};
+use symbolon_core::login::{CancelEmailChange, RemovePasskey, UntieUpstream};
+
+use crate::http::middleware::read::soon;
+use crate::http::{ApiError, App};
+
+pub(in crate::http) const BURST: u64 = 200;
+/// Multiplied by the number of nodes.
+const REFILL_MS: u64 = 5 * 60_000;
+
+/// These write only if they remove something whose creation was limited.
+const REMOVALS: [&str; 3] = [CancelEmailChange::NAME, RemovePasskey::NAME, UntieUpstream::NAME];
+
+impl App {
+    /// Makes a change to the user's own account. Fails with 429 above the limit.
+    pub(in crate::http) async fn change_own_account<Q: Question>(
+        &self,
+        user: &str,
+        question: Q,
+        concern: Option<WriteConcern>,
+    ) -> Result<(Q::Answer, Receipt), ApiError> {
+        let (actor, is_counted) = (Actor::User(user.to_owned()), !REMOVALS.contains(&Q::NAME));
+        if is_counted && !self.allows_account_change(user) {
+            let why = "too many changes to this account: try again later";
+            self.note_refusal(&actor, Q::NAME, user.to_owned(), why);
+            return Err(ApiError::new(429, "too_many_requests", why));
+        }
+        let (answer, receipt) = self.ask(actor, question, concern).await?;
+        if is_counted && !receipt.changed {
+            self.refund_account_change(user);
+        }
+        Ok((answer, receipt))
+    }
+
+    /// Revokes the user's own sessions or an app's access. The limit never prevents that, because the node cannot know
+    /// every token that it ends. Above the limit, the audit entry stays on this node, like that of a sign-out.
+    pub(super) async fn revoke_own_access<Q: Question>(
+        &self,
+        user: &str,
+        question: Q,
+    ) -> Result<(Q::Answer, Receipt), Unavailable> {
+        let (actor, is_routine) = (Actor::User(user.to_owned()), !self.allows_account_change(user));
+        let (answer, receipt) = self.ask_any(actor, Box::new(question), Some(soon()), is_routine).await?;
+        if !is_routine && !receipt.changed {
+            self.refund_account_change(user);
+        }
+        Ok((ask::typed::<Q>(answer), receipt))
+    }
+
+    fn allows_account_change(&self, user: &str) -> bool {
+        self.account_changes.allows(user.to_owned(), REFILL_MS * self.nodes(), self.clock.now().tick)
+    }
+
+    fn refund_account_change(&self, user: &str) {
+        self.account_changes.give_back(&user.to_owned(), REFILL_MS * self.nodes());
+    }
+}
