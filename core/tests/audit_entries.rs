@@ -88,6 +88,15 @@ fn long_list_is_reduced_to_its_differences() {
     assert_eq!((change.old, change.new), (json!(["…"]), json!([format!("{:050}", 1000), "…"])));
 }
 
+#[test]
+fn name_that_looks_like_an_image_is_recorded() {
+    let name = "data:image/png;base64,AAAA";
+    let eva =
+        AddUser { name: "eva".into(), profile: json!({ "name": name }), groups: BTreeSet::new(), password: None };
+    let entry = entries_of(&mut Cluster::of(1), eva).remove(0);
+    assert!(entry.changes.iter().any(|change| change.field == "name" && change.new == name), "{entry:?}");
+}
+
 fn secret_values() -> Vec<Change> {
     let (text, bytes, at) = (|| SECRET.to_owned(), || SECRET.as_bytes().to_vec(), Wall(0));
     let mut section = StoredSection::default();

@@ -34,7 +34,7 @@ impl Fields {
         match value {
             Json::Null => self,
             // Administrators can put keys and images into otherwise public objects.
-            value if name == "jwks" || value.as_str().is_some_and(|text| text.starts_with("data:")) => {
+            value if name == "jwks" || value.as_str().is_some_and(|text| is_image(name, text)) => {
                 self.secret(name, value.to_string().as_bytes())
             }
             Json::Object(members) => members.into_iter().fold(self, |fields, (key, value)| {
@@ -57,6 +57,12 @@ impl Fields {
         self.values.insert(name.to_owned(), FieldValue::Secret(blake3::hash(value)));
         self
     }
+}
+
+/// Whether a field contains an embedded image. The value alone must not decide, or users could hide their new name.
+fn is_image(field: &str, text: &str) -> bool {
+    let is_image_field = ["icon", "image", "logo", "picture"].iter().any(|word| field.contains(word));
+    (is_image_field && text.starts_with("data:")) || (field.starts_with("claims.") && text.starts_with("data:image/"))
 }
 
 /// The fields that differ.
