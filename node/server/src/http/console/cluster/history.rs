@@ -26,8 +26,6 @@ const GAP_MS: u64 = 10_000;
 const SILENT_MS: u64 = 3_000;
 /// A peer counts as behind if its state has differed from ours, without changing, for this long.
 const BEHIND_MS: u64 = 10_000;
-/// A condition must last this long before the headline changes.
-const LASTS_MS: u64 = 1_000;
 /// The most states that get a letter of their own.
 const LETTERS: usize = 6;
 
@@ -38,8 +36,6 @@ pub(super) struct History {
     lanes: BTreeMap<NodeId, Lane>,
     letters: Letters,
     pub(super) headline: Headline,
-    /// The headline that will be shown if its condition lasts, and when that condition began.
-    next_headline: Option<(Headline, Tick)>,
 }
 
 /// What one look told.
@@ -214,7 +210,7 @@ impl History {
         let held = sample.nodes.iter().filter_map(|node| node.state).collect();
         let shown = self.lanes.values().flat_map(|lane| &lane.spans).filter_map(|span| span.state).collect();
         self.letters.give(&held, &shown);
-        self.judge(&sample);
+        self.headline = self.found(&sample);
         self.latest = Some(sample);
     }
 
@@ -228,23 +224,6 @@ impl History {
             (Some(_), None) => false,
         });
         authors.next().filter(|_| authors.next().is_none()).map(|author| author.id)
-    }
-
-    /// Updates the headline once a new condition has lasted long enough.
-    fn judge(&mut self, sample: &Sample) {
-        let (now, found) = (sample.now.tick, self.found(sample));
-        if found == self.headline || self.latest.is_none() {
-            (self.headline, self.next_headline) = (found, None);
-            return;
-        }
-        match &self.next_headline {
-            Some((next, since)) if *next == found => {
-                if now.0 >= since.0 + LASTS_MS {
-                    (self.headline, self.next_headline) = (found, None);
-                }
-            }
-            Some(_) | None => self.next_headline = Some((found, now)),
-        }
     }
 
     fn found(&self, sample: &Sample) -> Headline {
@@ -335,6 +314,16 @@ mod tests {
         };
         let nodes = vec![node(1, b"new", None), node(2, state, Some(PeerStats::default()))];
         Sample { now: Now { tick: Tick(at_ms), wall: Wall(at_ms) }, written: 0, nodes }
+    }
+
+    #[test]
+    fn headline_changes_in_the_same_sample_as_the_status() {
+        let mut history = History::default();
+        for (at_ms, is_away) in [(0, false), (1, true), (2, false)] {
+            history.add(sample(at_ms, b"new", is_away));
+            let expected = if is_away { Headline::CutOff(vec!["n2".into()]) } else { Headline::Same(2) };
+            assert_eq!(history.headline, expected);
+        }
     }
 
     #[test]
