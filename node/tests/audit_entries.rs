@@ -91,3 +91,12 @@ async fn account_changes_are_limited_per_user_but_revocations_still_work() {
     phone.get("/ui/account").await.expect(303);
     assert!(latest(&world, "end_sessions").await["entry_id"].is_null());
 }
+
+#[tokio::test]
+async fn console_shows_the_time_of_an_offboarding_in_the_readers_zone() {
+    let world = world().await;
+    let at = latest(&world, "login").await["at_ms"].as_u64().unwrap() / 1000 + 86_400;
+    assert!(world.json("PUT", "/api/admin/users/bob/offboarding", Some(json!({ "at": at }))).await.status < 300);
+    let page = html(&world.json("GET", "/ui/audit?q=bob", None).await.expect(200));
+    assert!(page.contains(&format!("<time data-ms=\"{at}000\">")) && !page.contains(" GMT"), "{page}");
+}

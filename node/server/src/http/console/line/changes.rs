@@ -6,7 +6,7 @@ use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::REDACTED;
 
 use super::{AuditRow, Teller};
-use crate::date::date_time;
+use crate::http::account::shown_moment;
 use crate::i18n::Words;
 
 /// The most changes of one entry that a page shows.
@@ -113,7 +113,7 @@ impl Teller<'_> {
             Value::Array(items) if items.is_empty() => text.none(),
             Value::Array(items) => Words::joined(items.iter().map(|item| self.value(field, item)), ", "),
             other => match other.as_u64().filter(|_| matches!(field, "expires" | "offboarding")) {
-                Some(seconds) => Words::of(&date_time(Wall(seconds.saturating_mul(1000)))),
+                Some(seconds) => shown_moment(self.text, Wall(seconds.saturating_mul(1000))),
                 None => Words::of(&other.to_string()),
             },
         }
