@@ -54,3 +54,20 @@ fn handover_replicates_own_entries_once_and_only_those_expire() {
     let remaining = storage.past(&Past { limit: 10, ..Past::default() }).unwrap();
     assert_eq!(Vec::from_iter(remaining.iter().map(|row| row.1)), [4, 3, 2]);
 }
+
+#[test]
+fn eviction_is_still_reported_after_its_node_has_left() {
+    let mut trio = Trio::start();
+    trio.stop(2);
+    // These row numbers are those of a log whose first million entries were evicted.
+    let database = rusqlite::Connection::open(trio.dir.path().join("n3/data/symbolon.db")).unwrap();
+    assert!(database.execute("UPDATE audit SET id = id + 1000000", []).unwrap() > 0);
+    drop(database);
+    trio.serve(2);
+    eventually("the node leaves", || trio.ask(2, &["node", "leave", "--yes"], "").status.success());
+    trio.stop(2);
+    eventually("a peer reports the gap once", || {
+        let output = trio.ask(0, &["audit"], "");
+        String::from_utf8_lossy(&output.stderr).matches("reached the size limit").count() == 1
+    });
+}

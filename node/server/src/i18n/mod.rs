@@ -501,7 +501,7 @@ texts! {
         part(event, number, count), username, password, pending_email, authenticator, recovery_codes, passkey,
         app_password, linked_account, client_secret, allowed_groups, managed_by, invitation_link(person),
         reset_link(person), enrollment_link(person), settings_changed(section), settings_removed(section),
-        settings_not_changed(section), imported(source), csv_file, users_file, handed_over(node), node(name),
+        settings_not_changed(section), imported(source), csv_file, users_file, handed_over(node), evicted(node), node(name),
         completed(action), not_completed(action)
     }
     refusals: Refusals {

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use symbolon_api::audit::{AuditGap, GapKind};
+use symbolon_core::ask::Actor;
 use symbolon_core::crdt::NodeId;
 use symbolon_core::state::{StatementKind, View};
+use symbolon_core::wire::audit::AuditEntry;
 
 use super::node_name::name_or_id;
 use super::trail::MAX_LINES;
@@ -37,6 +39,16 @@ impl App {
         read.map_err(|problem| format!("cannot read the audit log: {problem}"))
     }
 
+    /// Stores this node's `evicted` gap as an entry. It is derived from the unreplicated rows, which a handover converts.
+    pub(in crate::http) async fn record_eviction(&self, actor: &Actor) -> Result<(), String> {
+        if let Some(until_ms) = self.read_audit_log(|storage| storage.audit_extent()).await?.evicted_until_ms {
+            let (actor, action) = (actor.to_string(), "evict_audit_entries".into());
+            let details = [("until_ms".to_owned(), Value::from(until_ms))].into_iter().collect();
+            self.handle.note(&AuditEntry { actor, action, details, ..AuditEntry::default() }, self.now());
+        }
+        Ok(())
+    }
+
     /// The gaps in this node's log, including the logs that were handed over to it.
     pub(in crate::http) async fn audit_coverage(&self) -> Result<Coverage, String> {
         let past = Past { markers: true, by_time: true, limit: MAX_LINES, ..Past::default() };
@@ -63,12 +75,19 @@ impl App {
                     coverage.handed_over.extend(view.roster.has_left(node).then_some(node));
                     continue;
                 }
+                Some("evict_audit_entries") => GapKind::Evicted,
                 Some("lose_database") => GapKind::LostDatabase,
                 _ => GapKind::RestoredDatabase,
             };
             if (node == own || view.roster.is_out(node)) && coverage.gaps.len() < MAX_GAPS {
                 let since_ms = line["written_ms"].as_i64().filter(|backup_ms| *backup_ms < at_ms);
-                coverage.gaps.push(AuditGap { since_ms, until_ms: Some(at_ms), ..gap(&view, kind, node) });
+                let until_ms = line["details"]["until_ms"].as_i64().or(Some(at_ms));
+                let found = AuditGap { since_ms, until_ms, ..gap(&view, kind, node) };
+                // Each attempt at a handover records the eviction.
+                match kind {
+                    GapKind::Evicted => AuditGap::merge(&mut coverage.gaps, vec![found]),
+                    _ => coverage.gaps.push(found),
+                }
             }
         }
         Ok(coverage)

@@ -174,6 +174,9 @@ impl App {
 
 async fn hand_over(app: &App, actor: &Actor, progress: &mut Handover) -> Result<(), String> {
     let peer = progress.peer.ok_or_else(String::new)?;
+    if progress.row == 0 {
+        app.record_eviction(actor).await?;
+    }
     loop {
         if progress.position.is_none() {
             app.handle.noted().await;

@@ -10,7 +10,8 @@ use symbolon_core::mutants::{self, Mutant};
 use super::{Authors, BY_SUBJECT, Past, SUPPRESSED_REFUSALS};
 
 /// The actions that record a gap in a node's log, or its handover.
-const MARKERS: [&str; 4] = ["restore_backup", "lose_database", "detect_rollback", "hand_over_audit_log"];
+const MARKERS: [&str; 5] =
+    ["evict_audit_entries", "restore_backup", "lose_database", "detect_rollback", "hand_over_audit_log"];
 
 /// The actions in [`BY_SUBJECT`] whose subject is a client.
 const CLIENT_ACTIONS: [&str; 4] = ["token", "push_request", "introspect", "revoke"];

@@ -327,6 +327,7 @@ impl Teller<'_> {
             "join_cluster" | "join_by_host" | "pin_peer" => [done.node_joined(node), not.node_joined(node)],
             "leave_cluster" => [done.node_left(deed.place), not.node_left(deed.place)],
             "hand_over_audit_log" => [text.handed_over(deed.place), not.node_left(deed.place)],
+            "evict_audit_entries" => [text.evicted(deed.place), not.saved(thing)],
             "import_users_file" => [text.users_file(), not.saved(thing)],
             "found_cluster" => [done.cluster_founded(), not.cluster_founded()],
             "tell_roster" => [done.roster_changed(), not.roster_changed()],
