@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use symbolon_core::ask::{Holders, WriteConcern};
 use symbolon_core::crdt::NodeId;
+use symbolon_core::gossip::audit_repair::advance_expiry_clock;
 use symbolon_core::replica::Table;
+use symbolon_core::time::Wall;
 use symbolon_core::wire::audit::{AuditEntry, MAX_ENTRY_BYTES};
 use symbolon_core::wire::audit_copy::{AuditKey, stored_form};
 
@@ -59,5 +61,13 @@ fn copy_returns_to_its_author_unchanged_and_invalid_entries_are_refused() {
     assert_eq!(stored_form(8, &copy, third), None);
     for invalid in [AuditEntry { subject: "x".repeat(MAX_ENTRY_BYTES), ..entry }, AuditEntry::default()] {
         assert_eq!(stored_form(7, &invalid.to_bytes(), second), None);
+    }
+}
+
+#[test]
+fn expiry_clock_follows_the_time_but_not_a_jump() {
+    let hour = |count: u64| Wall(count * 3_600_000);
+    for (mark, expected) in [(101, 101), (400 * 24, 104), (0, 100)] {
+        assert_eq!(advance_expiry_clock(hour(100), hour(mark)), hour(expected));
     }
 }

@@ -50,7 +50,13 @@ fn handover_replicates_own_entries_once_and_only_those_expire() {
     });
     assert_eq!((keys[0].len(), &keys[0]), (3, &keys[1]));
     assert_eq!(log.added_after(1).unwrap(), (4, Some(3)));
-    assert_eq!(log.delete_before(3).unwrap(), 1);
+    assert_eq!(log.expiry_clock_ms().unwrap(), Some(1));
+    log.set_expiry_clock(9).unwrap();
+    assert_eq!(storage.audit_log().unwrap().unwrap().expiry_clock_ms().unwrap(), Some(9));
+    for (before_ms, deleted, expired_until_ms) in [(1, 0, None), (3, 1, Some(3)), (2, 0, Some(3))] {
+        assert_eq!(log.delete_before(before_ms).unwrap(), deleted);
+        assert_eq!(storage.audit_extent().unwrap().expired_until_ms, expired_until_ms);
+    }
     let remaining = storage.past(&Past { limit: 10, ..Past::default() }).unwrap();
     assert_eq!(Vec::from_iter(remaining.iter().map(|row| row.1)), [4, 3, 2]);
 }

@@ -41,6 +41,20 @@ pub fn expired_before(view: &View) -> Wall {
     view.entries.mark().before(view.audit_retention() + MAX_CLOCK_CORRECTION)
 }
 
+/// The running time between two deletions of expired entries.
+pub const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// Advances a node's expiry clock after [`EXPIRY_INTERVAL`]. It follows the purge mark at a limited speed, because a
+/// single node, or peers with the same wrong time, confirm any clock.
+pub fn advance_expiry_clock(clock: Wall, mark: Wall) -> Wall {
+    mark.clamp(clock, clock.after(4 * EXPIRY_INTERVAL))
+}
+
+/// A node with this expiry clock deletes the entries from before the returned time.
+pub fn deletable_before(view: &View, clock: Wall) -> Wall {
+    expired_before(view).min(clock.before(view.audit_retention() + MAX_CLOCK_CORRECTION))
+}
+
 /// Whether both this node and the peer replicate audit entries.
 pub fn is_supported(view: &View, peer: NodeId) -> bool {
     view.supports(Capability::AUDIT_LOG)

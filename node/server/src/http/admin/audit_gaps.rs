@@ -59,9 +59,17 @@ impl App {
         // The statements show the age of the cluster, except those of `init --like`, which have no time.
         let statements =
             view.roster.statements().map(|statement| statement.made.0 as i64).filter(|made_ms| *made_ms > 0);
-        if cutoff_ms > 0 && statements.chain(extent.started_ms).any(|at_ms| at_ms < cutoff_ms) {
-            let (kind, until_ms) = (GapKind::Retention, Some(cutoff_ms));
-            coverage.gaps.push(AuditGap { kind, node: None, name: None, since_ms: None, until_ms });
+        let is_older = cutoff_ms > 0 && statements.chain(extent.started_ms).any(|at_ms| at_ms < cutoff_ms);
+        // The retention may have been shorter, or the clock fast.
+        let until_ms = is_older.then_some(cutoff_ms).max(extent.expired_until_ms);
+        if until_ms.is_some() {
+            coverage.gaps.push(AuditGap {
+                kind: GapKind::Retention,
+                node: None,
+                name: None,
+                since_ms: None,
+                until_ms,
+            });
         }
         if extent.evicted_until_ms.is_some() {
             coverage.gaps.push(AuditGap { until_ms: extent.evicted_until_ms, ..gap(&view, GapKind::Evicted, own) });

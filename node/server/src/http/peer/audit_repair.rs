@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use symbolon_core::ask::Actor;
 use symbolon_core::crdt::NodeId;
-use symbolon_core::gossip::audit_repair::{KeyRange, MAX_RANGES, RANGE_KEYS, Repair, expired_before, is_supported};
-use symbolon_core::time::Tick;
+use symbolon_core::gossip::audit_repair::{
+    EXPIRY_INTERVAL, KeyRange, MAX_RANGES, RANGE_KEYS, Repair, advance_expiry_clock, deletable_before, is_supported,
+};
+use symbolon_core::time::{Tick, Wall};
 use symbolon_core::wire::audit::{AuditEntry, MAX_ENTRY_BYTES};
 use symbolon_core::wire::audit_copy::AuditKey;
 use tokio::task::{AbortHandle, JoinSet};
@@ -19,7 +21,6 @@ use crate::http::{App, Responder};
 use crate::runtime::ports::AuditLog;
 
 const POLL: Duration = Duration::from_secs(1);
-const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 /// The pause between two transactions, in which the replica can commit.
 const PAUSE: Duration = Duration::from_millis(10);
 /// A query ends with the entry that exceeds this size, so that it fits its limit after escaping.
@@ -47,18 +48,23 @@ impl Responder {
 async fn delete_expired(app: Arc<App>) {
     loop {
         sleep(EXPIRY_INTERVAL).await;
-        while app.handle.reasons().is_empty() {
-            let before_ms = expired_before(&app.handle.view()).0 as i64;
-            match app.with_audit_log(move |log| log.delete_before(before_ms)).await {
-                Ok(0) => break,
-                Ok(_) => sleep(POLL).await,
-                Err(problem) => {
-                    tracing::warn!(problem, "cannot delete expired audit entries");
-                    break;
-                }
-            }
+        if let Err(problem) = expire(&app).await {
+            tracing::warn!(problem, "cannot delete expired audit entries");
         }
     }
+}
+
+async fn expire(app: &App) -> Result<(), String> {
+    let Some(clock_ms) = app.with_audit_log(|log| log.expiry_clock_ms()).await? else { return Ok(()) };
+    let clock = advance_expiry_clock(Wall(clock_ms.max(0) as u64), app.handle.view().entries.mark());
+    while app.handle.reasons().is_empty() {
+        let before_ms = deletable_before(&app.handle.view(), clock).0 as i64;
+        if app.with_audit_log(move |log| log.delete_before(before_ms)).await? == 0 {
+            return app.with_audit_log(move |log| log.set_expiry_clock(clock.0 as i64)).await;
+        }
+        sleep(POLL).await;
+    }
+    Ok(())
 }
 
 async fn keep_repairing(app: Arc<App>, peer: NodeId) {

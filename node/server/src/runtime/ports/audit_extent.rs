@@ -28,6 +28,8 @@ impl LinePosition {
 pub struct AuditExtent {
     /// The time of the first entry that was ever stored, or 0 if that entry was deleted. `None` if the log is empty.
     pub started_ms: Option<i64>,
+    /// Replicated entries before this time were deleted by age.
+    pub expired_until_ms: Option<i64>,
     /// Unreplicated entries up to this time may have been evicted.
     pub evicted_until_ms: Option<i64>,
 }

@@ -14,6 +14,24 @@ use crate::runtime::ports::{AuditLog, StoreError};
 /// The most rows in one transaction, during which the replica's commits wait.
 const BATCH_ROWS: i64 = 1000;
 
+// The rows of the table `audit_times`, which is created on first use. Older builds ignore it.
+const EXPIRY_CLOCK: &str = "expiry_clock";
+pub(super) const EXPIRED_UNTIL: &str = "expired_until";
+
+pub(super) fn stored_time(database: &Connection, name: &str) -> rusqlite::Result<Option<i64>> {
+    if !database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'audit_times'")?.exists([])? {
+        return Ok(None);
+    }
+    database.query_row("SELECT at_ms FROM audit_times WHERE name = ?1", [name], |row| row.get(0)).optional()
+}
+
+fn advance_time(database: &Connection, name: &str, at_ms: i64) -> rusqlite::Result<()> {
+    let table = "CREATE TABLE IF NOT EXISTS audit_times (name TEXT PRIMARY KEY, at_ms INTEGER NOT NULL) STRICT";
+    database.execute_batch(table)?;
+    let sql = "INSERT INTO audit_times VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET at_ms = max(at_ms, ?2)";
+    database.execute(sql, (name, at_ms)).map(drop)
+}
+
 pub(super) struct SqliteAuditLog {
     pub connection: Connection,
     pub path: PathBuf,
@@ -68,10 +86,30 @@ impl AuditLog for SqliteAuditLog {
         })
     }
 
+    fn expiry_clock_ms(&self) -> Result<Option<i64>, StoreError> {
+        let start = "SELECT max((SELECT at_ms FROM audit ORDER BY id LIMIT 1), \
+                     (SELECT min(at_ms) FROM audit WHERE entry_id IS NOT NULL))";
+        self.run(|database| match stored_time(database, EXPIRY_CLOCK)? {
+            None => database.query_row(start, [], |row| row.get(0)),
+            stored => Ok(stored),
+        })
+    }
+
+    fn set_expiry_clock(&self, at_ms: i64) -> Result<(), StoreError> {
+        self.run(|database| advance_time(database, EXPIRY_CLOCK, at_ms))
+    }
+
     fn delete_before(&self, at_ms: i64) -> Result<usize, StoreError> {
         // The last row stays, because SQLite would reuse its number.
         let sql = "DELETE FROM audit WHERE id IN (SELECT id FROM audit INDEXED BY audit_replicated \
                    WHERE entry_id IS NOT NULL AND at_ms < ?1 AND id < (SELECT max(id) FROM audit) LIMIT ?2)";
-        self.run(|database| database.execute(sql, [at_ms, BATCH_ROWS]))
+        self.run(|database| {
+            let transaction = Transaction::new_unchecked(database, TransactionBehavior::Immediate)?;
+            let deleted = transaction.execute(sql, [at_ms, BATCH_ROWS])?;
+            if deleted > 0 {
+                advance_time(&transaction, EXPIRED_UNTIL, at_ms)?;
+            }
+            transaction.commit().map(|()| deleted)
+        })
     }
 }

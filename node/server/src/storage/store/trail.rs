@@ -4,6 +4,7 @@ use rusqlite::{Connection, OptionalExtension};
 use symbolon_core::wire::audit;
 use symbolon_core::wire::audit_copy::AuditKey;
 
+use super::audit_replication::{EXPIRED_UNTIL, stored_time};
 use super::trail_index;
 use crate::runtime::ports::{AuditExtent, LineKind, SearchedLine};
 
@@ -64,5 +65,6 @@ pub(super) fn extent(connection: &Connection) -> rusqlite::Result<AuditExtent> {
             !is_oldest
         })?;
     }
-    Ok(AuditExtent { started_ms: Some(if first == 1 { first_ms } else { 0 }), evicted_until_ms })
+    let expired_until_ms = stored_time(&snapshot, EXPIRED_UNTIL)?;
+    Ok(AuditExtent { started_ms: Some(if first == 1 { first_ms } else { 0 }), expired_until_ms, evicted_until_ms })
 }
