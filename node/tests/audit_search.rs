@@ -68,6 +68,9 @@ async fn a_restore_is_reported_and_only_receipts_without_an_entry_fill_it() {
             json!({ "actor": "node n", "action": "changed", "subject": subject, "node": node, "written_ms": at_ms });
         store(&world, now_ms, entry).await;
     }
+    let undated =
+        json!({ "actor": "node n", "action": "changed", "subject": "undated", "node": node, "written_ms": 0 });
+    store(&world, now_ms, undated).await;
     let id = "5f".repeat(16);
     let entry =
         json!({ "actor": "user ada", "action": "put", "subject": "case-entry", "entry_id": id, "origin": node });
@@ -84,6 +87,8 @@ async fn a_restore_is_reported_and_only_receipts_without_an_entry_fill_it() {
     for path in ["/ui/audit?q=none", "/ui/audit/export?q=none", "/ui/audit/export?q=none&format=jsonl"] {
         assert!(html(&world.json("GET", path, None).await.expect(200)).contains("restored"), "{path}");
     }
+    store(&world, now_ms, json!({ "actor": "node n", "action": "lose_database" })).await;
+    assert_eq!(search(&world, "subject=undated").await["lines"], json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -100,6 +100,7 @@ struct App {
     /// Limits one user's changes to their own account.
     account_changes: limit::Limiter<String>,
     name_alarms: ops::names::NameAlarms,
+    audit_backlogs: peer::audit_repair::Backlogs,
     handover: tokio::sync::Mutex<peer::audit_repair::Handover>,
     callers: Arc<Callers>,
     devices: device::Devices,
@@ -194,6 +195,7 @@ impl Responder {
             notifications: limit::Limiter::new(account::notifications::BURST, key),
             account_changes: limit::Limiter::new(account::rate_limit::BURST, key),
             name_alarms: Default::default(),
+            audit_backlogs: Default::default(),
             handover: Default::default(),
             meters,
             storage: ports.storage,

@@ -205,7 +205,7 @@ fn describe_gap(gap: &AuditGap) -> String {
         None => format!("before {until}"),
     };
     let cause = match gap.kind {
-        GapKind::FormerMember => "was removed without handing over its audit log",
+        GapKind::FormerMember => "was removed, and no handover of its audit log was found",
         GapKind::LostDatabase => "lost its database",
         GapKind::RestoredDatabase => "was restored from an older copy of its database",
         GapKind::Evicted => "reached the size limit of its audit log",
@@ -214,7 +214,7 @@ fn describe_gap(gap: &AuditGap) -> String {
         GapKind::Retention => return format!("changes {period} are past the retention period and may be missing"),
         GapKind::Other => return "some entries may be missing: use the latest version for details".to_owned(),
     };
-    format!("{node} {cause}, so its sign-ins and other unreplicated entries {period} may be missing")
+    format!("{node} {cause}, so sign-ins and changes {period} that no reachable node has stored may be missing")
 }
 
 /// Identifies an entry across requests.

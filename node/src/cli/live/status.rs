@@ -269,7 +269,8 @@ async fn ask_itself(address: &str, is_behind: bool) -> Report {
 }
 
 /// The reasons and alarms whose descriptions are printed, because they name a cause or a remedy.
-const EXPLAINED: [&str; 10] = [
+const EXPLAINED: [&str; 11] = [
+    "audit_backlog",
     "backup_failed",
     "store",
     "unconfirmed",

@@ -205,7 +205,9 @@ impl Trails {
             // An older node cannot apply these conditions itself.
             lines.retain(|line| {
                 let is_covered = change(line, "node").is_some_and(|change| covered.contains(&change));
-                request.passes_newer_filters(line) && (line["entry_id"].is_string() || !is_covered)
+                // Defaults and the users file are written with the lowest timestamp, which is not the time of an event.
+                let is_dated = line["at_ms"] != 0 || request.is_for_receipts();
+                is_dated && request.passes_newer_filters(line) && (line["entry_id"].is_string() || !is_covered)
             });
             if has_more && lines.len() < request.limit {
                 self.searched_since_ms = self.searched_since_ms.max(reached_ms);

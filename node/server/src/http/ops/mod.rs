@@ -16,6 +16,7 @@ use hyper::StatusCode;
 use hyper::header::CONTENT_TYPE;
 use serde_json::json;
 use symbolon_api::readiness::{Condition, Readiness};
+use symbolon_core::gossip::audit_repair;
 use symbolon_core::state::{TABLE, View};
 use symbolon_core::time::Tick;
 
@@ -60,6 +61,8 @@ pub(super) fn readiness(app: &App) -> Readiness {
     let mut alarms: Vec<Condition> =
         view.readiness.alarms.iter().chain(&of_certificate).chain(&app.rechecks.alarms()).map(told).collect();
     alarms.extend(backups::alarm(app).iter().map(told));
+    let can_receive = |peer: &_| app.members.others().contains(peer) && audit_repair::is_supported(&view, *peer);
+    alarms.extend(app.audit_backlogs.alarm(can_receive).iter().map(told));
     alarms.extend(conflicts::alarm(&view).iter().map(told));
     alarms.extend(app.name_alarms.of(&view).iter().map(told));
     alarms.extend(app.negotiator.alarm(&view).iter().map(told));

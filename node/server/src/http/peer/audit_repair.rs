@@ -1,8 +1,8 @@
 //! Sends peers the audit entries that gossip did not deliver, hands the log over, and deletes expired entries. See
 //! `docs/internals/audit-replication.md`.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use symbolon_core::ask::Actor;
@@ -27,6 +27,28 @@ const PAUSE: Duration = Duration::from_millis(10);
 const QUERY_BYTES: usize = 24 << 10;
 /// How long one request to leave works on the handover.
 const HANDOVER_STEP: Duration = Duration::from_secs(5);
+
+/// The peers whose logs differ from this node's by more than the latest entries.
+#[derive(Default)]
+pub(in crate::http) struct Backlogs(Mutex<BTreeSet<NodeId>>);
+
+impl Backlogs {
+    fn note_differences(&self, peer: NodeId, ranges: usize) {
+        // One range differs whenever an entry is in transit.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend((ranges > 1).then_some(peer));
+    }
+
+    fn clear(&self, peer: NodeId) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&peer);
+    }
+
+    /// The alarm, if there is a backlog for a peer that can still receive it.
+    pub(in crate::http) fn alarm(&self, can_receive: impl Fn(&NodeId) -> bool) -> Option<(&'static str, String)> {
+        let detail = "this node is still copying its audit log to a peer: keep it running until this alarm clears";
+        let peers = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        peers.iter().any(can_receive).then(|| ("audit_backlog", detail.to_owned()))
+    }
+}
 
 impl Responder {
     /// Runs for as long as the node does.
@@ -99,7 +121,9 @@ async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) 
         let next_range = |keys: &[AuditKey]| KeyRange::new(after, keys).inspect(|range| after = range.last);
         let ranges = Vec::from_iter(keys.chunks(RANGE_KEYS).filter_map(next_range));
         if !ranges.is_empty() {
-            for range in send(app, peer, RepairRequest { ranges, entries: Vec::new() }).await? {
+            let differing = send(app, peer, RepairRequest { ranges, entries: Vec::new() }).await?;
+            app.audit_backlogs.note_differences(peer, differing.len());
+            for range in differing {
                 let sent = position.insert(range.after);
                 while *sent < range.last {
                     *sent = send_entries(app, peer, *sent, range.last).await?;
@@ -108,6 +132,7 @@ async fn send_missing(app: &App, peer: NodeId, position: &mut Option<AuditKey>) 
         }
         *position = (keys.len() == MAX_RANGES * RANGE_KEYS).then_some(after);
     }
+    app.audit_backlogs.clear(peer);
     Ok(())
 }
 
@@ -209,4 +234,21 @@ async fn replicate_own(app: &App, row: &mut i64) -> Result<(), String> {
         sleep(PAUSE).await;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backlog_alarm_lasts_from_a_large_difference_to_the_end_of_the_repair() {
+        let (backlogs, peer) = (Backlogs::default(), NodeId([1; 16]));
+        for (ranges, is_raised) in [(1, false), (2, true), (0, true)] {
+            backlogs.note_differences(peer, ranges);
+            assert_eq!(backlogs.alarm(|_| true).is_some(), is_raised);
+        }
+        assert!(backlogs.alarm(|_| false).is_none());
+        backlogs.clear(peer);
+        assert!(backlogs.alarm(|_| true).is_none());
+    }
 }
