@@ -100,3 +100,22 @@ async fn the_command_prints_the_address_and_the_old_and_new_values() {
     let table = command(&world, &["audit", "--user", "bob"]).await;
     assert!(table.contains("127.0.0.1") && table.contains("name: One -> Two"), "{table}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn former_name_and_address_find_a_deleted_user_but_not_the_next_owner_of_the_original_name() {
+    let (world, _) = world().await;
+    let eva = json!({ "username": "eva", "name": "Eva Berg", "email": "eva@example.org", "email_verified": true });
+    world.json("POST", "/api/admin/users", Some(eva)).await.expect(201);
+    command(&world, &["user", "rename", "eva", "lind"]).await;
+    world.json("DELETE", "/api/admin/users/lind", None).await.expect(204);
+    world.json("POST", "/api/admin/users", Some(json!({ "username": "eva" }))).await.expect(201);
+    for (query, accounts) in
+        [("user=lind", 1), ("user=eva%40example.org", 1), ("subject=Eva%20Berg", 1), ("user=eva", 2)]
+    {
+        let actions = each(&search(&world, query).await["lines"], "action");
+        assert!(
+            actions.contains("rename_user") && actions.matches("add_user").count() == accounts,
+            "{query}: {actions}"
+        );
+    }
+}

@@ -2,41 +2,69 @@
 
 use std::collections::BTreeSet;
 
+use symbolon_core::state::Sub;
 use symbolon_core::state::name::form;
 
 use super::trails::TrailRequest;
 use crate::http::App;
 use crate::runtime::ports::{Past, SearchedLine};
 
-/// The most entries that are read to find the former owners of an alias.
+/// The most entries that are read to find the former owners of a name or an address.
 const MAX_RENAMES: usize = 100;
 
 impl TrailRequest {
     /// Extends the subject and the actor to the users whom they name, and restricts the search to `user`.
     pub(in crate::http) async fn with_users(mut self, app: &App, user: Option<&str>) -> TrailRequest {
         for typed in [self.subject.clone(), self.also.clone()].into_iter().flatten() {
-            self.subject_users.extend(recorded_names(app, &typed).await);
+            self.subject_users.extend(recorded_names(app, &typed, &mut self.accounts).await);
         }
         if let Some(actor) = self.actor.as_deref().filter(|actor| *actor != "operator") {
-            self.actor_users = recorded_names(app, actor.strip_prefix("user ").unwrap_or(actor)).await;
+            self.actor_users =
+                recorded_names(app, actor.strip_prefix("user ").unwrap_or(actor), &mut self.accounts).await;
         }
         if let Some(user) = user {
-            self.users = recorded_names(app, user).await;
+            self.users = recorded_names(app, user, &mut self.accounts).await;
         }
         self
     }
 }
 
-/// The typed text, and the original name of each user who has had it as a name.
-async fn recorded_names(app: &App, typed: &str) -> Vec<String> {
+/// The typed text, and the original name of each user who has had it. Another account may have reused an original name,
+/// so this also adds to [`Past::accounts`].
+async fn recorded_names(app: &App, typed: &str, accounts: &mut Vec<(String, String)>) -> Vec<String> {
     let alias = form(typed);
+    // The names that match every account, and those that match one.
+    let (mut names, mut owners) = (BTreeSet::from([typed.to_owned()]), BTreeSet::new());
     let key = app.handle.view().find_user(typed).map_or_else(|| alias.clone(), |key| key.to_string());
-    let mut names = BTreeSet::from([typed.to_owned(), key]);
-    // The aliases of a deleted user remain only in the log. If it is unreadable, the search itself reports that.
-    let past = Past { alias: Some(alias.clone()), limit: MAX_RENAMES, ..Past::default() };
-    for (_, _, json) in app.read_audit_log(move |storage| storage.past(&past)).await.unwrap_or_default() {
+    match app.handle.view().get::<Sub>(&key).filter(|_| form(&key) != alias) {
+        Some(sub) => owners.insert((key, sub.to_string())),
+        None => names.insert(key),
+    };
+    let mut unidentified = Vec::new();
+    // The aliases and the profile of a deleted user remain only in the log.
+    for json in read(app, Past { alias: Some(alias.clone()), ..Past::default() }).await {
         let line = SearchedLine::parse(&json);
-        names.extend(line.renames().filter(|(_, name)| *name == alias).map(|(key, _)| key.to_owned()));
+        for (key, _) in line.renames().filter(|(_, name)| *name == alias) {
+            let subs = line.subs_of(key);
+            // A peer's receipt has no identifiers, but the entry for the same rename may have them.
+            owners.extend(subs.iter().map(|sub| (key.to_owned(), (*sub).to_owned())));
+            unidentified.extend(subs.is_empty().then(|| key.to_owned()));
+        }
     }
+    if typed.contains(['@', ' ']) {
+        for json in read(app, Past { subject: Some(typed.to_owned()), also: Some(alias), ..Past::default() }).await {
+            let line = SearchedLine::parse(&json);
+            owners.extend(line.deleted_users(typed).into_iter().map(|(key, sub)| (key.to_owned(), sub.to_owned())));
+        }
+    }
+    owners.retain(|(key, _)| !names.contains(key));
+    names.extend(owners.iter().map(|(key, _)| key.clone()).chain(unidentified));
+    accounts.extend(owners);
     names.into_iter().collect()
+}
+
+/// If the log is unreadable, the search itself reports that.
+async fn read(app: &App, past: Past) -> Vec<Vec<u8>> {
+    let rows = app.read_audit_log(move |storage| storage.past(&Past { limit: MAX_RENAMES, ..past })).await;
+    rows.unwrap_or_default().into_iter().map(|(_, _, json)| json).collect()
 }

@@ -65,6 +65,8 @@ pub(in crate::http) struct TrailRequest {
     #[serde(default)]
     pub(in crate::http) actor_users: Vec<String>,
     #[serde(default)]
+    pub(in crate::http) accounts: Vec<(String, String)>,
+    #[serde(default)]
     pub(in crate::http) replicated: bool,
     /// Requests an [`Answer`] instead of an array of entries.
     #[serde(default)]
@@ -102,7 +104,7 @@ impl TrailRequest {
     /// Whether an entry matches the filters that older builds ignore.
     pub(super) fn passes_newer_filters(&self, line: &Value) -> bool {
         (!self.failures || SearchedLine::of(line).is_failure())
-            && (self.users.is_empty() || SearchedLine::of(line).involves(&self.users))
+            && (self.users.is_empty() || SearchedLine::of(line).involves(&self.users, &self.accounts))
     }
 
     /// Whether the search is for an actor such as `node n2`, which stands for the receipts of that node's changes.
@@ -140,6 +142,7 @@ impl From<TrailRequest> for Past {
             users: request.users,
             subject_users: request.subject_users,
             actor_users: request.actor_users,
+            accounts: request.accounts,
             replicated: request.replicated,
             by_time: true,
             ..Past::default()

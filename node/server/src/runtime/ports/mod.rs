@@ -200,6 +200,8 @@ pub struct Past {
     pub subject_users: Vec<String>,
     /// Entries by these users also match `actor`.
     pub actor_users: Vec<String>,
+    /// Pairs of a name in those lists and a subject identifier. Such a name means only the accounts listed with it.
+    pub accounts: Vec<(String, String)>,
     /// Only entries that add or remove this normalized alias of a user.
     pub alias: Option<String>,
     /// Only entries that record the loss or restoration of a database, or a handover.

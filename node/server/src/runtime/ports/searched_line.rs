@@ -56,6 +56,7 @@ struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 #[serde(default)]
 struct FieldChange {
     object: String,
+    field: String,
     old: Value,
     new: Value,
 }
@@ -184,27 +185,59 @@ impl SearchedLine<'_> {
             && past.alias.as_deref().is_none_or(|wanted| self.renames().any(|(_, alias)| alias == wanted))
             && (past.actor.is_none() || self.has_actor(past))
             && (past.subject.is_none() || self.has_subject(past))
-            && (past.users.is_empty() || self.involves(&past.users))
+            && (past.users.is_empty() || self.involves(&past.users, &past.accounts))
     }
 
     fn has_actor(&self, past: &Past) -> bool {
         past.actor.as_deref() == Some(&*self.actor)
             || self.proven_caller().is_some_and(|name| past.proven.as_deref() == Some(name))
-            || self.acting_user().is_some_and(|user| past.actor_users.iter().any(|wanted| wanted == user))
+            || self.acting_user().is_some_and(|user| {
+                past.actor_users.iter().any(|wanted| wanted == user) && self.is_account(user, &past.accounts)
+            })
     }
 
     fn has_subject(&self, past: &Past) -> bool {
         let is_about = |text: &str| self.topics().any(|topic| topic.contains(text)) || self.names().contains(&text);
         past.subject.iter().chain(&past.also).any(|text| is_about(text))
             || past.acting.as_deref() == Some(&*self.actor)
-            || self.involves(&past.subject_users)
+            || self.involves(&past.subject_users, &past.accounts)
     }
 
     /// Whether the entry is by or about one of these users.
-    pub(crate) fn involves(&self, wanted: &[String]) -> bool {
+    pub(crate) fn involves(&self, wanted: &[String], accounts: &[(String, String)]) -> bool {
         let users =
             if mutants::on(Mutant::AuditSearchReadsOnlySubject) { vec![&*self.subject] } else { self.users() };
-        wanted.iter().any(|user| users.contains(&user.as_str()))
+        wanted.iter().any(|user| users.contains(&user.as_str()) && self.is_account(user, accounts))
+    }
+
+    /// Returns false if the entry's user with this name is none of the [wanted accounts](Past::accounts).
+    fn is_account(&self, user: &str, accounts: &[(String, String)]) -> bool {
+        let mut wanted = accounts.iter().filter(|(name, _)| name == user).peekable();
+        wanted.peek().is_none()
+            || self.subs_of(user).is_empty()
+            || wanted.any(|(_, sub)| self.subs.iter().any(|Text(own)| own == sub))
+    }
+
+    /// The subject identifiers that may be this user's. Empty if the entry does not record it.
+    pub(crate) fn subs_of(&self, user: &str) -> Vec<&str> {
+        let Some(position) = self.users.iter().position(|Text(name)| name == user) else { return Vec::new() };
+        // The actor comes first in both lists.
+        let has_other_actor = position > 0 && (self.actor.starts_with("user ") || self.actor.starts_with("token "));
+        self.subs.iter().skip(has_other_actor.into()).map(|Text(sub)| &**sub).collect()
+    }
+
+    /// The original name and subject identifier of each deleted user who had this verified address or full name.
+    pub(crate) fn deleted_users(&self, typed: &str) -> Vec<(&str, &str)> {
+        let deletions = self.changes.iter().filter(|change| change.field == "sub" && change.new.is_null());
+        let users = deletions.filter_map(|deletion| {
+            let fields = || self.changes.iter().filter(|change| change.object == deletion.object);
+            let old = |name: &str| fields().find(|change| change.field == name).map(|change| &change.old);
+            let is_verified = old("email_verified").is_some_and(|verified| verified == true);
+            let text = if typed.contains('@') { old("email").filter(|_| is_verified) } else { old("name") };
+            let user = (deletion.object.strip_prefix("users/")?, deletion.old.as_str()?);
+            text?.as_str()?.eq_ignore_ascii_case(typed).then_some(user)
+        });
+        users.collect()
     }
 }
 
