@@ -152,6 +152,9 @@ impl AuditArgs {
             silent.push(format!("only the latest {shown} entries are shown: for older ones, use --limit or --until"));
         }
         lines.reverse();
+        if let Some(name) = self.user.as_ref().or(self.subject.as_ref()).filter(|_| !node.json) {
+            lines.iter_mut().for_each(|(_, line)| prioritize(line, name));
+        }
         Ok((lines, silent))
     }
 
@@ -189,10 +192,23 @@ impl AuditArgs {
             from = now().seconds().saturating_sub(LATE_S);
             (lines, now_silent) = self.read(node, Some(from), MAX_NEW).await?;
             // A node that has returned may have entries from the whole outage.
-            if now_silent.len() < silent.len() {
+            if has_returned(&silent, &now_silent) {
                 (lines, now_silent) = self.read(node, Some(complete_until), MAX_LIMIT as u32).await?;
             }
         }
+    }
+}
+
+/// Whether a notice has ended, even if another has begun.
+fn has_returned(before: &[String], now: &[String]) -> bool {
+    before.iter().any(|notice| !now.contains(notice))
+}
+
+/// Moves the changes of the searched object to the front, because the table shows only the first few.
+fn prioritize(line: &mut Value, name: &str) {
+    let id = |change: &Value| Some(change["object"].as_str()?.split_once('/')?.1.eq_ignore_ascii_case(name));
+    if let Some(changes) = line.get_mut("changes").and_then(Value::as_array_mut) {
+        changes.sort_by_key(|change| id(change) != Some(true) && change["old"] != name && change["new"] != name);
     }
 }
 
@@ -231,7 +247,11 @@ fn changes_in_words(changes: &[Value]) -> String {
         end.map_or_else(|| text.clone(), |end| format!("{}…", &text[..end]))
     };
     let shown = changes.iter().take(MAX_CHANGES).enumerate().map(|(index, change)| {
-        let [object, field, old, new] = ["object", "field", "old", "new"].map(|name| short(&change[name]));
+        let is_time = change["field"] == "expires" || change["field"] == "offboarding";
+        let [object, field, old, new] = ["object", "field", "old", "new"].map(|name| match change[name].as_u64() {
+            Some(seconds) if is_time => date_time(Wall(seconds.saturating_mul(1000))),
+            _ => short(&change[name]),
+        });
         match changes[..index].last().is_some_and(|previous| previous["object"] == change["object"]) {
             true => format!("{field}: {old} -> {new}"),
             false => format!("{object} {field}: {old} -> {new}"),
@@ -282,4 +302,27 @@ fn on_one_line(line: (AuditLine, Value)) -> String {
     ["time", "where", "actor", "action", "subject", "outcome", "address", "changes"]
         .map(|name| show::words(&line[name]))
         .join("  ")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_return_is_noticed_while_another_node_stops() {
+        let both = ["n2", "n3"].map(String::from);
+        assert!(has_returned(&both[..1], &both[1..]) && !has_returned(&both[..1], &both));
+    }
+
+    #[test]
+    fn searched_user_comes_first_and_times_are_dates() {
+        let changes =
+            ["users/noah", "users/tom"].map(|user| json!({ "object": user, "field": "offboarding", "new": 0 }));
+        let mut line = json!({ "changes": changes });
+        prioritize(&mut line, "tom");
+        let text = changes_in_words(line["changes"].as_array().unwrap());
+        assert!(text.starts_with("users/tom") && text.contains("Jan 1970"), "{text}");
+    }
 }
