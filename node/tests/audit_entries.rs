@@ -100,3 +100,15 @@ async fn console_shows_the_time_of_an_offboarding_in_the_readers_zone() {
     let page = html(&world.json("GET", "/ui/audit?q=bob", None).await.expect(200));
     assert!(page.contains(&format!("<time data-ms=\"{at}000\">")) && !page.contains(" GMT"), "{page}");
 }
+
+#[tokio::test]
+async fn change_of_the_retention_records_the_default() {
+    let world = world().await;
+    for (old, new) in [(365, 730), (730, 365)] {
+        let values = json!({ "values": { "retention_days": new } });
+        assert!(world.json("PATCH", "/api/admin/settings/audit", Some(values)).await.status < 300);
+        let log = world.json("GET", "/api/admin/audit?subject=audit", None).await.expect(200).json();
+        let change = &log["lines"][0]["changes"][0];
+        assert!(change["old"] == old && change["new"] == new, "{log}");
+    }
+}

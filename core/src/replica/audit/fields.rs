@@ -6,8 +6,8 @@ use super::values::Fields;
 use crate::state::{
     Alias, AliasOwner, ApiToken, AppCertificates, AppDenial, AppLogo, AppOrigin, AppPassword, AppRule, AppliedMark,
     Authenticator, CellId, Client, ClientSecret, ClusterPolicies, Collection, Consent, Credential, EmailChange,
-    Enrolments, Exposure, FactorResets, FormerSubjects, Group, Guard, ImportMarker, ImportedPassword, ImportedSecret,
-    InvitationUse, Kind, McpServerMark, Member, Membership, Namespace, ObjectKind, OffboardingRecord,
+    Enrolments, Exposure, FactorResets, FormerSubjects, GeneralSection, Group, Guard, ImportMarker, ImportedPassword,
+    ImportedSecret, InvitationUse, Kind, McpServerMark, Member, Membership, Namespace, ObjectKind, OffboardingRecord,
     OffboardingSchedule, Origin, Ownership, Passkey, PasskeyHandle, Profile, RecoveryCodes, RoleGroups,
     SamlCertificate, Scope, SentInvitation, SettingValue, SharedSecrets, SiteLogo, StoredSection, Sub, SubjectOwner,
     SubjectSalt, TotpKey, UpstreamIdentity, UserInvitation, Value, View, status,
@@ -78,6 +78,8 @@ pub(super) fn describe(view: &View, cell: &CellId) -> Option<Fields> {
         ClusterPolicies::COLLECTION => Fields::of(ClusterPolicies::NAME, "").all(json!(view.cluster_policies())),
         RoleGroups::COLLECTION => Fields::of(RoleGroups::NAME, "")
             .all(json!({ "admin_group": view.admin_group(), "helper_group": view.helper_group() })),
+        StoredSection::COLLECTION if id == GeneralSection::Audit.name() => Fields::of(StoredSection::NAME, id)
+            .public("retention_days", json!(view.audit_retention().as_secs() / 86_400)),
         Profile::COLLECTION => Fields::of(Profile::NAME, id).all(json!(view.user(id)?.profile)),
         Sub::COLLECTION => Fields::of(Profile::NAME, id).public("sub", json!(view.get::<Sub>(id)?.to_string())),
         OffboardingSchedule::COLLECTION => {

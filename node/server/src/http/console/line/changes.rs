@@ -7,6 +7,7 @@ use symbolon_core::wire::audit::REDACTED;
 
 use super::{AuditRow, Teller};
 use crate::http::account::shown_moment;
+use crate::http::console::settings::labels;
 use crate::i18n::Words;
 
 /// The most changes of one entry that a page shows.
@@ -154,6 +155,9 @@ impl Teller<'_> {
             ("policies", "min_password_length") => policies.min_password_length(),
             ("policies", "suspend_app_passwords") => policies.suspend_app_passwords(),
             ("policies", "require_recent_sign_in") => policies.require_recent_sign_in(),
+            ("settings", field) => {
+                labels::general(self.text, field).map_or_else(|| Words::of(field), |[label, _]| label)
+            }
             _ => Words::of(field),
         }
     }

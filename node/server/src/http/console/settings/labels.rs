@@ -156,7 +156,7 @@ fn policies<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
     })
 }
 
-fn general<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
+pub(in crate::http::console) fn general<'a>(text: &'a Texts, key: &str) -> Option<[Words<'a>; 2]> {
     let text = &text.settings_general;
     Some(match key {
         "allow_name_change" => [text.allow_name_change(), text.allow_name_change_help()],

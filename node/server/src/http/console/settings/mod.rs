@@ -3,7 +3,7 @@
 
 mod draft;
 mod form;
-mod labels;
+pub(super) mod labels;
 mod page;
 mod presets;
 mod providers;
