@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
+use hyper::Method;
 use rusqlite::Connection;
 use serde_json::json;
 use symbolon_core::time::Wall;
@@ -12,7 +13,9 @@ use super::figure::{Figure, Wanted};
 use super::pages::{PEOPLE_PER_APP, TEAM, fill, get, login_name};
 use crate::numbers::quantile;
 use crate::report::remark;
+use crate::worlds::live::api::Session;
 use crate::worlds::live::cluster::{PASSWORD, USER};
+use crate::worlds::live::http::HttpRequest;
 use crate::worlds::live::{Cluster, Layout, proc};
 
 const WANTED_MS: f64 = 100.0;
@@ -20,6 +23,7 @@ const WANTED_MS: f64 = 100.0;
 const WANTED_MIB: f64 = 16.0;
 /// The period that the log covers.
 const PERIOD_MS: u64 = 300 * 86_400_000;
+const BULK: &str = "/ui/bulk";
 const INDEXED_WITHIN: Duration = Duration::from_secs(600);
 
 pub(super) async fn measure(pace: &Pace) -> Result<Vec<Figure>> {
@@ -85,7 +89,7 @@ fn pages(pace: &Pace, app: &str, now: Wall) -> Vec<(&'static str, String)> {
         ("people.not_set_up", "/ui/people?state=not-set-up".to_owned()),
         ("people.no_second_factor", "/ui/people?state=no-second-factor".to_owned()),
         ("people.inactive", "/ui/people?state=inactive-90".to_owned()),
-        ("bulk", "/ui/bulk".to_owned()),
+        ("bulk", BULK.to_owned()),
         ("access", "/ui/access".to_owned()),
         ("access.roles", "/ui/access/roles".to_owned()),
         ("offboardings", "/ui/access/offboardings".to_owned()),
@@ -99,11 +103,15 @@ async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Re
     cluster.restart(0).await?;
     let (node, mut figures) = (&cluster.nodes()[0], Vec::new());
     let admin = node.api.login(USER, PASSWORD).await?;
+    let bulk = bulk_request(&admin, &get(&node.api, &admin, "/ui/people").await?);
     for (name, path) in pages {
         let mut times_us = Vec::new();
         for _ in 0..visits {
             let begin = Instant::now();
-            get(&node.api, &admin, path).await?;
+            match path.as_str() {
+                BULK => ensure!(node.api.http().send(&bulk).await?.status.is_success(), "{path} failed"),
+                _ => drop(get(&node.api, &admin, path).await?),
+            }
             times_us.push(u32::try_from(begin.elapsed().as_micros())?);
         }
         times_us.sort_unstable();
@@ -112,6 +120,20 @@ async fn visit(cluster: &Cluster, pages: &[(&str, String)], visits: usize) -> Re
     }
     let resident = proc::resident(node.pid().await?).context("cannot read the node's memory usage")?;
     Ok((figures, resident as f64 / f64::from(1 << 20)))
+}
+
+/// Requests the confirmation page for disabling all users on one page of the list.
+fn bulk_request(admin: &Session, list: &str) -> HttpRequest {
+    let users = list.split(r#"name="user" value=""#).skip(1).filter_map(|rest| rest.split('"').next());
+    let form = users.fold("action=disable".to_owned(), |form, user| form + "&user=" + user);
+    HttpRequest {
+        method: Method::POST,
+        path: BULK.to_owned(),
+        cookie: Some(admin.cookie.clone()),
+        headers: vec![("sec-fetch-site", "same-origin".to_owned())],
+        body: Some(("application/x-www-form-urlencoded", form.into_bytes())),
+        ..HttpRequest::default()
+    }
 }
 
 /// Half of the entries are a peer's changes that arrive up to an hour late. The others are tokens and sign-ins.
