@@ -623,6 +623,17 @@ fn a_sign_in_without_auth_time_is_fresh_only_after_prompt_login() {
 }
 
 #[test]
+fn a_silent_sign_in_under_a_fast_clock_is_invalid_after_the_correction() {
+    let mut play = Play::new();
+    let who = play.travel(REQUEST).expect("a valid sign-in");
+    let LoggedIn { cookie, session } = play.log_in(&who).expect("a user");
+    let open = OpenSession { cookie };
+    assert!(play.decide(&open, "").0.is_ok());
+    play.world.now = session.authenticated;
+    assert!(play.decide(&open, "").0.is_err());
+}
+
+#[test]
 fn a_trusted_browser_keeps_the_authentication_time_of_the_provider() {
     let mut play = Play::new();
     let who = play.travel(REQUEST).expect("a valid sign-in");

@@ -318,7 +318,7 @@ pub(crate) fn unended(on: &Context<'_>, cookie: &str) -> Option<Session> {
     let (view, now, sealed) = (on.state, on.now.wall, Cookie::parse(cookie)?);
     let session = sealed.decrypt(on, view.wrapping.get(sealed.key)?)?;
     // A session that began under a fast clock is not valid yet, but would be later.
-    let is_unended = !has_ended(view, &session, now.max(session.authenticated))
+    let is_unended = !has_ended(view, &session, now.max(session.authenticated).max(session.began))
         || view.listed_session(&session.user, session.sid, now).is_some();
     is_unended.then_some(session)
 }
@@ -386,7 +386,8 @@ impl Revocable for Session {
 
     fn dependencies(&self, require: &mut Requirements<'_>) -> Validity {
         require.unexpired(self.expires)?;
-        require.issued(self.authenticated)?;
+        // A provider's sign-in can be older than the session, and would seem recent once a fast clock is corrected.
+        require.issued(self.authenticated.max(self.began))?;
         enforce(Mutant::CutoffUnread, require.cutoffs(&Subject::of_user(&self.user), &self.known))?;
         enforce(Mutant::EndedSessionServed, require.not_revoked(EntryId::session(self.sid)))?;
         require.user(&self.user, self.sub)?;
