@@ -8,7 +8,9 @@ use std::fs;
 use std::io::{self, IsTerminal, Write, stdin, stdout};
 use std::path::{Path, PathBuf};
 use std::process::exit;
+use std::sync::mpsc;
 use std::thread;
+use std::time::Duration;
 
 use symbolon_core::time::Wall;
 use tokio::signal::unix::{SignalKind, signal};
@@ -75,8 +77,9 @@ pub(super) fn run(args: &BackupArgs, reach: &live::Reach) -> Result<(), Failure>
     let key = if args.without_identity { None } else { Some(passphrase(args)?) };
 
     let target = if args.is_for_stdout() { settings.data_dir.join(STAGED) } else { args.file.clone() };
+    let temporary_files = remove_at_signals().map_err(failed)?;
     let job = BackupJob::begin(&settings, &keys, &crypto, &target).map_err(failed)?;
-    remove_at_signals(job.temporary_files()).map_err(failed)?;
+    temporary_files.send(job.temporary_files()).unwrap_or_default();
     let snapshot = job.snapshot(SystemClock::default().now().wall).map_err(failed)?;
     if snapshot.is_unconfirmed {
         check_unconfirmed(args)?;
@@ -148,8 +151,9 @@ fn passphrase(args: &BackupArgs) -> Result<ProtectionKey, Failure> {
     })
 }
 
-/// Installs handlers for Ctrl-C and other signals that remove these files and exit.
-fn remove_at_signals(files: [PathBuf; 2]) -> io::Result<()> {
+/// Installs handlers for Ctrl-C and other signals that exit after removing the files sent to the returned channel.
+fn remove_at_signals() -> io::Result<mpsc::Sender<[PathBuf; 2]>> {
+    let (sender, receiver) = mpsc::channel::<[PathBuf; 2]>();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let inside = runtime.enter();
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -163,11 +167,13 @@ fn remove_at_signals(files: [PathBuf; 2]) -> io::Result<()> {
                 _ = hangup.recv() => SignalKind::hangup(),
             }
         });
-        files.iter().for_each(|file| fs::remove_file(file).unwrap_or_default());
+        // The job may have just created its files. If it is waiting for another backup, they are not its own.
+        let files = receiver.recv_timeout(Duration::from_secs(1));
+        files.iter().flatten().for_each(|file| fs::remove_file(file).unwrap_or_default());
         // The exit code by which shells show that a signal ended a command.
         exit(128 + number.as_raw_value())
     };
-    thread::Builder::new().name("signals".into()).spawn(hear).map(drop)
+    thread::Builder::new().name("signals".into()).spawn(hear).map(|_| sender)
 }
 
 fn tell(
