@@ -88,7 +88,9 @@ impl Http {
     /// # Errors
     /// There is no connection, or it breaks; the answer is too long, or comes too late.
     pub async fn send(&self, call: &HttpRequest) -> Result<Reply> {
-        self.send_within(call, TIMEOUT).await
+        // A node that leaves first spends up to nine seconds on handing over its audit log.
+        let is_leave = call.path.starts_with("/api/admin/members/leave");
+        self.send_within(call, if is_leave { 3 * TIMEOUT } else { TIMEOUT }).await
     }
 
     pub(crate) async fn send_within(&self, call: &HttpRequest, timeout: Duration) -> Result<Reply> {

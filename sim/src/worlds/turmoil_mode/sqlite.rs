@@ -151,9 +151,19 @@ impl SqliteDisk {
 
     fn write(&mut self, rows: &[Row]) -> Result<()> {
         let entries = rows.iter().filter(|row| row.table == Table::Audit).filter_map(|row| row.value.clone());
-        self.audit
-            .extend(entries.filter(|entry| AuditKey::of(0, entry).is_none_or(|key| self.replicated.insert(key))));
-        Ok(self.database.as_mut().context("the database is closed")?.commit(rows)?)
+        let database = self.database.as_mut().context("the database is closed")?;
+        for entry in entries {
+            // A handover assigns IDs outside any commit, and a peer may send those entries back.
+            let handed_over = "SELECT 1 FROM audit WHERE entry_id = ?1 AND CAST(line AS TEXT) ->> 'node' IS NULL";
+            if let Some(key) = AuditKey::of(0, &entry)
+                && (!self.replicated.insert(key)
+                    || database.connection().prepare_cached(handed_over)?.exists([key.1])?)
+            {
+                continue;
+            }
+            self.audit.push(entry);
+        }
+        Ok(database.commit(rows)?)
     }
 
     /// Makes a transaction fail at its last statement. The next start shows whether any of its rows remained.
