@@ -625,6 +625,7 @@ fn a_sign_in_without_auth_time_is_fresh_only_after_prompt_login() {
 #[test]
 fn a_silent_sign_in_under_a_fast_clock_is_invalid_after_the_correction() {
     let mut play = Play::new();
+    play.world.now.0 += 3_600_000;
     let who = play.travel(REQUEST).expect("a valid sign-in");
     let LoggedIn { cookie, session } = play.log_in(&who).expect("a user");
     let open = OpenSession { cookie };
