@@ -1,11 +1,30 @@
 //! Each change that a caller made has a line in the audit trail. The line is durable before the change is reported to
 //! anybody.
 
-use symbolon_core::ask::Actor;
 use symbolon_core::replica::{Fact, Row, Table};
 use symbolon_core::wire::audit::AuditEntry;
 
 use super::{Check, Kinds, Moment, Observation, Result, bail};
+
+/// The collections that define users, apps and their access.
+const ADMINISTRATIVE: &[&str] = &[
+    "aliases",
+    "api_tokens",
+    "app_denials",
+    "app_rules",
+    "clients",
+    "exchange_rules",
+    "groups",
+    "memberships",
+    "offboarding_schedules",
+    "ownerships",
+    "policies",
+    "role_groups",
+    "scopes",
+    "settings",
+    "trusted_issuers",
+    "users",
+];
 
 /// Lines of the audit trail about changes that the node has not reported yet, each with its node.
 #[derive(Default)]
@@ -30,7 +49,6 @@ impl Check for Trail {
                 }
             }
             Observation::Noted(Fact::Changed { actor, request, subject }) => {
-                let is_administrator = matches!(actor, Actor::Operator | Actor::ApiToken(_));
                 let (actor, action, subject) = (actor.to_string(), (*request).into(), subject.clone());
                 let line = AuditEntry { actor, action, subject, ..AuditEntry::default() }.to_bytes();
                 // The stored line may end with more fields, which list the changed objects. So the closing brace is cut
@@ -41,7 +59,7 @@ impl Check for Trail {
                 let Some((_, line)) = place.map(|place| self.lines.swap_remove(place)) else {
                     bail!("{} made a change without an audit log entry: {request}", moment.name());
                 };
-                if moment.plan.replicates_audit_log(moment.node) && is_wrongly_local(&line, is_administrator) {
+                if moment.plan.replicates_audit_log(moment.node) && is_wrongly_local(&line) {
                     bail!("{} does not replicate the audit log entry of a change: {request}", moment.name());
                 }
             }
@@ -52,12 +70,11 @@ impl Check for Trail {
 }
 
 /// Whether an entry stays on its node, although the manual lists its change as replicated.
-fn is_wrongly_local(line: &[u8], is_administrator: bool) -> bool {
+fn is_wrongly_local(line: &[u8]) -> bool {
     let Ok(entry) = serde_json::from_slice::<AuditEntry>(line) else { return false };
     let is_open_registration = matches!(&*entry.action, "register" | "manage_registration");
-    let is_administrative = |object: &String| {
-        is_administrator || ["users/", "groups/", "clients/", "settings/"].iter().any(|it| object.starts_with(it))
-    };
+    let is_administrative =
+        |object: &String| object.split_once('/').is_some_and(|(it, _)| ADMINISTRATIVE.contains(&it));
     entry.entry_id.is_none() && !is_open_registration && entry.entries.iter().any(is_administrative)
 }
 
