@@ -302,7 +302,7 @@ const GENERAL: &[CatalogueEntry] = &[
              already been redeemed.",
         )
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
-    bug("sent-counts-as-held", Core(SentCountsAsHeld), BySeeds(73))
+    bug("sent-counts-as-held", Core(SentCountsAsHeld), BySeeds(53))
         .does("A peer counts toward a majority as soon as a reply with the redemption is sent to it.")
         .breaks("guarantee: a code without PKCE is redeemed at most once"),
     bug("repeated-claim-rejected", Core(RepeatedClaimRejected), ByPlan(plan!("regressions/lost-claim-answer")))

@@ -19,7 +19,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("alias-inherited", Core(AliasInherited), InWhole(plan!("regressions/conflicting-renames")))
         .does("A re-created user has the name that their predecessor got while being deleted.")
         .breaks("guarantee: a new user inherits nothing from a deleted one"),
-    bug("deleted-name-claimed", Core(DeletedNameClaimed), ByTurmoilSeeds(47))
+    bug("deleted-name-claimed", Core(DeletedNameClaimed), ByTurmoilSeeds(1431))
         .does("A visitor with an invitation link takes the name of a deleted user.")
         .breaks("guarantee: a visitor cannot pass for another user"),
     bug("email-link-outlives-cutoff", Core(EmailLinkOutlivesCutoff), InWhole(plan!("regressions/own-email-change")))

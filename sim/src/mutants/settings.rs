@@ -34,16 +34,16 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     )
     .does("The users of a removed provider stay signed in.")
     .breaks("guarantee: removing a provider ends its sessions"),
-    bug("cluster-lifetime-ignored", Core(ClusterLifetimeIgnored), BySeeds(0))
+    bug("cluster-lifetime-ignored", Core(ClusterLifetimeIgnored), BySeeds(46))
         .does("A node uses its own session lifetime instead of the cluster's.")
         .breaks("manual: the cluster's lifetimes apply on every node"),
-    bug("forbidden-address-confirmed", Core(ForbiddenAddressConfirmed), BySeeds(0))
+    bug("forbidden-address-confirmed", Core(ForbiddenAddressConfirmed), BySeeds(62))
         .does("A pending link changes an email address after such changes were forbidden.")
         .breaks("manual: pending links do not work while address changes are forbidden"),
-    bug("password-change-unannounced", Core(PasswordChangeUnannounced), ByTurmoilSeeds(0))
+    bug("password-change-unannounced", Core(PasswordChangeUnannounced), ByTurmoilSeeds(301))
         .does("A user is not notified of a new password.")
         .breaks("manual: users are notified when their password or factors change"),
-    bug("retention-unguarded", Core(RetentionUnguarded), BySeeds(0))
+    bug("retention-unguarded", Core(RetentionUnguarded), BySeeds(14))
         .does("A token without the administrators grant shortens the audit log's retention.")
         .breaks("guarantee: no sequence of requests gives a caller more authority than it was granted"),
 ];

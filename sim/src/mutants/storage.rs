@@ -10,7 +10,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("sqlite-keeps-first-entry", Core(SqliteKeepsFirstEntry), ByTurmoilSeeds(283))
         .does("SQLite does not store an update of a revocation.")
         .breaks("guarantee: a node that has received a revocation never accepts that credential again"),
-    bug("audit-search-reads-only-subject", Core(AuditSearchReadsOnlySubject), ByTurmoilSeeds(47))
+    bug("audit-search-reads-only-subject", Core(AuditSearchReadsOnlySubject), ByTurmoilSeeds(1054))
         .does("A search of the audit log by user finds only entries whose subject is the user's name.")
         .breaks("manual: a search by user finds everything by or about that user"),
     bug("row-damage-unrecognized", Core(RowDamageUnrecognized), ByTurmoilSeeds(283))

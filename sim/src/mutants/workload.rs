@@ -99,13 +99,13 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("mail-not-retried", Core(MailNotRetried), ByTurmoilSeeds(14))
         .does("An email is not sent again after a temporary failure.")
         .breaks(MAIL),
-    bug("dark-logo-ignored", Core(DarkLogoIgnored), ByTurmoilSeeds(0))
+    bug("dark-logo-ignored", Core(DarkLogoIgnored), ByTurmoilSeeds(704))
         .does("Nodes serve the main logo in place of the logo for dark mode.")
         .breaks("manual: dark mode shows the dark logo"),
-    bug("access-review-ignores-rule", Core(AccessReviewIgnoresRule), ByTurmoilSeeds(0))
+    bug("access-review-ignores-rule", Core(AccessReviewIgnoresRule), ByTurmoilSeeds(567))
         .does("The access review lists users whom the app does not admit.")
         .breaks("manual: the access review agrees with sign-ins"),
-    bug("synced-user-audited-locally", Core(SyncedUserAuditedLocally), BySeeds(0))
+    bug("synced-user-audited-locally", Core(SyncedUserAuditedLocally), ByTurmoilSeeds(1106))
         .does("The audit entry of a user whom a sign-in creates or changes is not replicated.")
         .breaks("guarantee: every change can be traced to its author"),
     bug("bulk-invites-twice", Core(BulkInvitesTwice), ByTurmoilSeeds(14))
@@ -138,7 +138,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("stale-form-overwrites", Core(StaleFormOverwrites), ByTurmoilSeeds(679))
         .does("A form saves all its fields, and undoes the changes made while it was open.")
         .breaks(DURABILITY),
-    bug("offboarding-keeps-schedule", Core(OffboardingKeepsSchedule), ByTurmoilSeeds(1))
+    bug("offboarding-keeps-schedule", Core(OffboardingKeepsSchedule), ByTurmoilSeeds(834))
         .does("A completed offboarding stays scheduled, and disables the user again after they are enabled.")
         .breaks(DURABILITY),
     bug("ownership-unguarded", Core(OwnershipUnguarded), BySeeds(19))
