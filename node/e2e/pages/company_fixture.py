@@ -4,8 +4,9 @@ import csv
 import re
 import threading
 import time
-from collections.abc import Callable
-from contextlib import closing
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -169,3 +170,15 @@ class Company:
         while_stopped()
         node.serve()
         self.proxy.lead_to(*self.nodes)
+
+    @contextmanager
+    def restarting_all(self, while_stopped: Callable[[Node], None]) -> Iterator[None]:
+        """Stops all nodes. The block runs while they start, and ends when they are ready."""
+        for node in self.nodes:
+            node.process.terminate()
+            node.process.wait()
+            while_stopped(node)
+        with ThreadPoolExecutor(len(self.nodes)) as pool:
+            starts = pool.map(Node.serve, self.nodes)
+            yield
+            list(starts)

@@ -8,13 +8,14 @@ import itertools
 import re
 import subprocess
 import time
+from contextlib import suppress
 from datetime import datetime, timedelta
 
 from company_fixture import DOMAIN, Company, Employee, wait_until
 from console_protocols import METADATA, open_form
 from console_settings import confirm, expect_image, run_test, save, upload
 from playwright.sync_api import expect
-from stage import PASSWORD, PATIENCE_MS, Stage, free_port
+from stage import PASSWORD, PATIENCE_MS, Node, Proxy, Stage, free_port
 
 SITE = "Acme Robotics"
 WORDMARK = """<svg xmlns="http://www.w3.org/2000/svg" width="300" height="60"><circle cx="30" cy="30" r="24" fill="#f60"/>
@@ -371,6 +372,36 @@ def restore_node(company: Company, admin: Employee) -> None:
     expect_grant_in_log(company, admin)
 
 
+def restore_cluster(company: Company, admin: Employee) -> None:
+    for node in company.nodes:
+        node.run("backup", "--without-identity", f"{node.directory}.tar")
+
+    def restore(node: Node) -> None:
+        node.run("restore", f"{node.directory}.tar", "--force")
+
+    def accept() -> bool:
+        with suppress(RuntimeError):
+            company.nodes[-1].run("node", "accept-database", "--yes")
+            return True
+        return False
+
+    with company.restarting_all(restore):
+        wait_until(accept, "the newest backup is accepted")
+    admin.open("/ui/overview")
+    expect(admin.page.get_by_label("Password", exact=True)).to_be_visible()
+    admin.sign_in_again()
+    expect_grant_in_log(company, admin)
+
+
+def change_issuer(company: Company, admin: Employee) -> None:
+    proxy = company.proxy = Proxy()
+    with company.restarting_all(lambda node: node.environment.update(SYMBOLON_CLUSTER__ISSUER=proxy.origin)):
+        proxy.lead_to(*company.nodes)
+    admin.sign_in_again()
+    admin.open("/ui/apps/grafana")
+    expect(admin.page.locator("main")).to_contain_text(proxy.origin)
+
+
 def retire_node(company: Company, admin: Employee) -> None:
     node = company.nodes.pop(1)
     company.proxy.lead_to(*company.nodes)
@@ -408,6 +439,8 @@ STEPS = [
     search_history,
     export_and_apply,
     restore_node,
+    restore_cluster,
+    change_issuer,
     retire_node,
     lose_node,
 ]
