@@ -85,7 +85,10 @@ class Employee(Person):
             if checks_pages:
                 self.look(name)
             if name == "authenticator":
+                # A user can use one code per period, even with a new key.
+                used = self.phone.used if hasattr(self, "phone") else 0
                 self.phone = Authenticator((self.page.locator("details code").text_content() or "").replace(" ", ""))
+                self.phone.used = used
                 self.fill("6-digit code", self.phone.code())
             self.press(button)
 
