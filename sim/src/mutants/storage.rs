@@ -22,7 +22,7 @@ pub(super) const BUGS: &[CatalogueEntry] = &[
     bug("audit-entry-not-sent", Core(AuditEntryNotSent), ByTurmoilSeeds(0))
         .does("A change counts as replicated without its audit entry.")
         .breaks("guarantee: every change can be traced to its author"),
-    bug("lost-audit-log-not-repaired", Core(LostAuditLogNotRepaired), ByTurmoilSeeds(0))
+    bug("lost-audit-log-not-repaired", Core(LostAuditLogNotRepaired), ByTurmoilSeeds(148))
         .does("A node that lost its database does not receive the earlier audit entries.")
         .breaks("guarantee: every change can be traced to its author"),
 ];
