@@ -51,6 +51,7 @@ fn handover_replicates_own_entries_once_and_only_those_expire() {
     assert_eq!((keys[0].len(), &keys[0]), (3, &keys[1]));
     assert_eq!(log.added_after(1).unwrap(), (4, Some(3)));
     assert_eq!(log.expiry_clock_ms().unwrap(), Some(1));
+    log.set_expiry_clock(900).unwrap();
     log.set_expiry_clock(9).unwrap();
     assert_eq!(storage.audit_log().unwrap().unwrap().expiry_clock_ms().unwrap(), Some(9));
     for (before_ms, deleted, expired_until_ms) in [(1, 0, None), (3, 1, Some(3)), (2, 0, Some(3))] {
@@ -59,6 +60,19 @@ fn handover_replicates_own_entries_once_and_only_those_expire() {
     }
     let remaining = storage.past(&Past { limit: 10, ..Past::default() }).unwrap();
     assert_eq!(Vec::from_iter(remaining.iter().map(|row| row.1)), [4, 3, 2]);
+}
+
+#[test]
+fn expiry_clock_of_a_rebuilt_node_starts_at_the_oldest_copied_entry() {
+    let directory = tempfile::tempdir().unwrap();
+    let [path, peers] = ["db", "peers"].map(|name| directory.path().join(name));
+    let storage = SqliteStorage::new(path, peers, Arc::new(SystemClock::default()));
+    let rows = [900, 5].map(|at_ms| {
+        let entry = AuditEntry { entry_id: Some(format!("{at_ms:032x}")), ..AuditEntry::default() };
+        Row { table: Table::Audit, key: audit::key(Wall(at_ms), 0), value: Some(entry.to_bytes()) }
+    });
+    storage.open_database(|_| ()).unwrap().0.commit(&rows).unwrap();
+    assert_eq!(storage.audit_log().unwrap().unwrap().expiry_clock_ms().unwrap(), Some(5));
 }
 
 #[test]

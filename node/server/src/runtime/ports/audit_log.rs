@@ -16,10 +16,9 @@ pub trait AuditLog {
     fn added_after(&self, row: i64) -> Result<(i64, Option<i64>), StoreError>;
     /// Makes a batch of the node's own entries after row `row` replicated. Returns the batch's last row, if any.
     fn replicate_own(&self, row: i64, node: &Identity) -> Result<Option<i64>, StoreError>;
-    /// The time by which entries' ages are judged. It starts at the beginning of this database's replicated log, and is
-    /// `None` before that.
+    /// The time by which entries' ages are judged. It starts at the oldest replicated entry.
     fn expiry_clock_ms(&self) -> Result<Option<i64>, StoreError>;
-    /// Stores a later time for the expiry clock.
+    /// Stores the expiry clock.
     fn set_expiry_clock(&self, at_ms: i64) -> Result<(), StoreError>;
     /// Deletes a batch of the replicated entries from before this time, and returns their number.
     fn delete_before(&self, at_ms: i64) -> Result<usize, StoreError>;

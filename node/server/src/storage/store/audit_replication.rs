@@ -25,10 +25,10 @@ pub(super) fn stored_time(database: &Connection, name: &str) -> rusqlite::Result
     database.query_row("SELECT at_ms FROM audit_times WHERE name = ?1", [name], |row| row.get(0)).optional()
 }
 
-fn advance_time(database: &Connection, name: &str, at_ms: i64) -> rusqlite::Result<()> {
+fn store_time(database: &Connection, name: &str, at_ms: i64) -> rusqlite::Result<()> {
     let table = "CREATE TABLE IF NOT EXISTS audit_times (name TEXT PRIMARY KEY, at_ms INTEGER NOT NULL) STRICT";
     database.execute_batch(table)?;
-    let sql = "INSERT INTO audit_times VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET at_ms = max(at_ms, ?2)";
+    let sql = "INSERT OR REPLACE INTO audit_times VALUES (?1, ?2)";
     database.execute(sql, (name, at_ms)).map(drop)
 }
 
@@ -87,16 +87,16 @@ impl AuditLog for SqliteAuditLog {
     }
 
     fn expiry_clock_ms(&self) -> Result<Option<i64>, StoreError> {
-        let start = "SELECT max((SELECT at_ms FROM audit ORDER BY id LIMIT 1), \
-                     (SELECT min(at_ms) FROM audit WHERE entry_id IS NOT NULL))";
-        self.run(|database| match stored_time(database, EXPIRY_CLOCK)? {
-            None => database.query_row(start, [], |row| row.get(0)),
-            stored => Ok(stored),
+        // The first row is no guide: the database may have been created under a fast clock.
+        let oldest = "SELECT min(at_ms) FROM audit WHERE entry_id IS NOT NULL";
+        self.run(|database| {
+            let oldest_ms: Option<i64> = database.query_row(oldest, [], |row| row.get(0))?;
+            Ok(stored_time(database, EXPIRY_CLOCK)?.max(oldest_ms))
         })
     }
 
     fn set_expiry_clock(&self, at_ms: i64) -> Result<(), StoreError> {
-        self.run(|database| advance_time(database, EXPIRY_CLOCK, at_ms))
+        self.run(|database| store_time(database, EXPIRY_CLOCK, at_ms))
     }
 
     fn delete_before(&self, at_ms: i64) -> Result<usize, StoreError> {
@@ -106,8 +106,8 @@ impl AuditLog for SqliteAuditLog {
         self.run(|database| {
             let transaction = Transaction::new_unchecked(database, TransactionBehavior::Immediate)?;
             let deleted = transaction.execute(sql, [at_ms, BATCH_ROWS])?;
-            if deleted > 0 {
-                advance_time(&transaction, EXPIRED_UNTIL, at_ms)?;
+            if deleted > 0 && stored_time(&transaction, EXPIRED_UNTIL)? < Some(at_ms) {
+                store_time(&transaction, EXPIRED_UNTIL, at_ms)?;
             }
             transaction.commit().map(|()| deleted)
         })
