@@ -99,6 +99,21 @@ fn other_routers_error_pages_and_address_rules_cannot_replace_the_check() {
         ("traefik-middleware", "priority: 2000000000"),
         ("haproxy-middleware", r#"not fields["symbolon-result"]"#),
         ("ingress-nginx", "/satisfy: all"),
+        ("nginx", "satisfy all;"),
+        ("nginx-middleware", "satisfy all;"),
+        ("envoy-middleware", r#"if not headers:get("symbolon-result")"#),
+    ] {
+        assert!(Case::wiki().text(format).contains(expected), "{format} lacks {expected}");
+    }
+}
+
+#[test]
+fn inherited_defaults_do_not_break_routing_failover_or_sign_in() {
+    for (format, expected) in [
+        ("nginx", "\n    proxy_busy_buffers_size 64k;\n    proxy_temp_file_write_size 64k;"),
+        ("nginx", "proxy_next_upstream_tries 0;"),
+        ("haproxy", "fields[name:lower()] or value"),
+        ("traefik", "ruleSyntax: v3"),
     ] {
         assert!(Case::wiki().text(format).contains(expected), "{format} lacks {expected}");
     }

@@ -10,6 +10,7 @@
             if <<reserved>>identity[name:gsub("%W", "")] then forged[#forged + 1] = name end
           end
           for _, name in ipairs(forged) do headers:remove(name) end
+          headers:remove("symbolon-result")
           headers:replace("x-forwarded-proto", "<<scheme>>")
           <<x_scheme>>
           headers:replace("x-forwarded-host", headers:get(":authority"))
@@ -41,7 +42,7 @@
         retry_back_off: {base_interval: 0.01s}
       authorization_response:
         allowed_upstream_headers:
-          patterns: [{prefix: remote-}]
+          patterns: [{prefix: remote-}, {exact: symbolon-result}]
 - name: symbolon.cookie
   typed_config:
     "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
@@ -50,6 +51,8 @@
         function envoy_on_request(request)
           local headers, kept = request:headers(), {}
           if headers:get(":path"):match("^/%.symbolon/") then return end
+          <<require_check>>
+          headers:remove("symbolon-result")
           for name, value in pairs(headers) do
             if name == "cookie" then
               for cookie in value:gmatch("[^; ][^;]*") do

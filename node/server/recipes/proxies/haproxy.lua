@@ -29,7 +29,8 @@ local function check(txn, path)
     if not status then return end
     local fields = {}
     for name, value in head:gmatch("\r\n([^:]+): ?([^\r]*)") do
-        fields[name:lower()] = value
+        -- The node's value comes first. An inherited cookie directive appends another Set-Cookie.
+        fields[name:lower()] = fields[name:lower()] or value
     end
     -- An inherited error page, such as a maintenance page, can also have the status 200.
     if status == "200" and not fields["symbolon-result"] then return end

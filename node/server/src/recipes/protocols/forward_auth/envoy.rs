@@ -34,6 +34,12 @@ const UNCHECKED: &str = r#"envoy.filters.http.ext_authz:
   "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
   disabled: true"#;
 
+/// Only for the middleware format, in which no route to the app is exempt.
+const REQUIRE_CHECK: &str = r#"-- Envoy skips ext_authz if the route disables it, or if no route matches yet.
+if not headers:get("symbolon-result") then
+  request:respond({[":status"] = "403"}, "The request has no route on which ext_authz is enabled.")
+end"#;
+
 /// One route per path, because Envoy limits the size of a regular expression.
 const PUBLIC: &str = r#"- match:
     <<kind>>: <<path>>
@@ -102,6 +108,7 @@ fn filters(app: &Deployment, site: &ProxyOrigin, check: &str, reserved: &str) ->
             ("issuer", &url(&app.issuer)),
             ("endpoint", &app.endpoint),
             ("check", check),
+            ("require_check", if check == "check-all" { REQUIRE_CHECK } else { "" }),
             ("attempts", &app.attempts()),
         ],
     )

@@ -30,7 +30,6 @@ const LOCATION_SNIPPET: &str = r#"# Include this file first in each location of 
 set $symbolon_length_and_result $request_length$symbolon_result;
 if ($symbolon_length_and_result = 0) { return 403; }
 
-satisfy all;
 <<protect>>
 proxy_set_header Cookie $symbolon_cookie;
 proxy_set_header Authorization $symbolon_authorization;"#;
@@ -64,6 +63,8 @@ proxy_set_header X-Forwarded-Host $http_host;
 proxy_set_header X-Forwarded-For $remote_addr;
 proxy_connect_timeout 1s;
 proxy_read_timeout 5s;
+proxy_next_upstream_tries 0;
+proxy_next_upstream_timeout 0;
 proxy_next_upstream error timeout http_503 non_idempotent;
 <<tls>>"#;
 

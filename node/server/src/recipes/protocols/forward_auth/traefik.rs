@@ -29,10 +29,12 @@ const ENTRY_POINT: &str = "\
   transport:
     respondingTimeouts: {readTimeout: 1h}";
 
+/// Without `ruleSyntax`, `defaultRuleSyntax: v2` would disable the routers that use a regular expression.
 const ROUTER: &str = "\
 <<name>>:
   entryPoints: [<<entry_point>>]
   rule: '<<rule>>'
+  ruleSyntax: v3
   priority: <<priority>>
   middlewares: [<<middleware>>]
   service: <<service>>
