@@ -14,6 +14,7 @@ use symbolon_core::state::{Client, DenialReason, TokenRole, View};
 use symbolon_core::testkit::{ADMINS, USER};
 
 use crate::common::cluster::Cluster;
+use crate::saml;
 use crate::software_key::cose;
 
 const SUB: &str = "0b5c1f0e-3a52-4c1e-9d47-6f2a8e7b9c10";
@@ -316,6 +317,22 @@ fn verified_address_that_is_shared_within_a_batch_has_a_notice() {
         UserRecord { profile: json!({ "email": "EVA@example.org", "email_verified": true }), ..user("ben", &[]) };
     let report = plan(&cluster(1), &import(&[], vec![user("eva", &[]), twin, user("kim", &[])], Vec::new()));
     assert_eq!((codes(&report, "ben"), report.notices.len()), (vec!["shared_email"], 1));
+}
+
+#[test]
+fn shared_claim_has_a_notice_only_while_it_is_a_name_id() {
+    let with_id = |name: &str, id: &str| UserRecord { profile: json!({ "claims": { "id": id } }), ..user(name, &[]) };
+    let mut cluster = saml::cluster(1);
+    saml::add(&mut cluster, 0, "crm");
+    cluster.ask(0, import(&[], vec![with_id("eva", "e1")], Vec::new())).expect("a valid import");
+    let users = vec![with_id("eva", "e1"), with_id("ben", "E1"), with_id("kim", "e2"), with_id("max", "e2")];
+    let later = import(&[], users, Vec::new());
+    for (source, expected) in [("claim:id", vec!["ben", "max"]), ("username", Vec::new())] {
+        cluster.ask(0, saml::set_name_id(source)).expect("a valid edit");
+        let report = plan(&cluster, &later);
+        let shared = report.notices.iter().filter(|it| it.consequence.code() == "shared_name_id");
+        assert_eq!(Vec::from_iter(shared.map(|it| it.name.as_str())), expected);
+    }
 }
 
 #[test]

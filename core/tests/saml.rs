@@ -30,7 +30,7 @@ pub(crate) fn cluster(nodes: usize) -> Cluster {
     cluster
 }
 
-fn add(cluster: &mut Cluster, place: usize, id: &str) {
+pub(crate) fn add(cluster: &mut Cluster, place: usize, id: &str) {
     let profile = json!({ "client_name": id, "saml_entity_id": "urn:sp", "saml_acs_urls": ["https://sp.example/a"] });
     let given = Given { id: Some(id.into()), ..Given::default() };
     cluster.ask(place, CreateGiven(new_client(&profile).expect("a valid profile"), given)).expect("a new app");
@@ -196,7 +196,7 @@ fn key_is_encrypted_on_older_nodes_and_survives_accepting_a_backup() {
     assert_eq!(ids(&cluster, 0, "crm"), before);
 }
 
-fn set_name_id(source: &str) -> EditClient {
+pub(crate) fn set_name_id(source: &str) -> EditClient {
     EditClient { id: "crm".into(), profile: json!({ "saml_name_id": source }) }
 }
 

@@ -1,5 +1,7 @@
 //! The custom claims by which SAML apps identify users.
 
+use std::collections::BTreeSet;
+
 use minicbor::Decoder;
 
 use super::name::form;
@@ -24,7 +26,7 @@ impl Profile {
 
 impl View {
     /// The claims that are the `NameID` of some app.
-    pub(super) fn name_id_claims(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn name_id_claims(&self) -> impl Iterator<Item = &str> {
         self.mapping_apps().filter_map(Client::name_id_claim)
     }
 
@@ -32,6 +34,20 @@ impl View {
     pub(super) fn changes_name_id(&self, user: &str, after: &Profile) -> bool {
         let before = |claim| self.user(user).map(|user| user.profile.claim_values(claim)).unwrap_or_default();
         self.name_id_claims().any(|claim| before(claim) != after.claim_values(claim))
+    }
+
+    /// All users' values of a claim, normalized like usernames. This reads every profile, including concurrent versions.
+    pub(crate) fn claim_values_in_use(&self, claim: &str) -> BTreeSet<String> {
+        let mut values = BTreeSet::new();
+        for (_, cell) in self.profiles(&PeopleSlice::after("")) {
+            for version in cell.siblings() {
+                has_value(version.value.raw(), claim, |value| {
+                    values.insert(form(value));
+                    false
+                });
+            }
+        }
+        values
     }
 
     /// Whether any other user, even a disabled one, has this value of a claim. Values are compared like usernames,
@@ -49,7 +65,7 @@ impl View {
 }
 
 /// Whether an encoded profile has a matching value of the claim; `None` if its encoding is unexpected.
-fn has_value(profile: &[u8], claim: &str, matches: impl Fn(&str) -> bool) -> Option<bool> {
+fn has_value(profile: &[u8], claim: &str, mut matches: impl FnMut(&str) -> bool) -> Option<bool> {
     let mut decoder = Decoder::new(profile);
     for _ in 0..decoder.map().ok()?? {
         if decoder.u32().ok()? != CLAIMS_KEY {
@@ -58,7 +74,7 @@ fn has_value(profile: &[u8], claim: &str, matches: impl Fn(&str) -> bool) -> Opt
         }
         for _ in 0..decoder.map().ok()?? {
             if decoder.str().ok()? == claim {
-                return Some(decoder.array_iter::<&str>().ok()?.any(|value| value.ok().is_none_or(&matches)));
+                return Some(decoder.array_iter::<&str>().ok()?.any(|value| value.ok().is_none_or(&mut matches)));
             }
             decoder.skip().ok()?;
         }

@@ -49,6 +49,8 @@ struct Pass<'a> {
     new_groups: BTreeSet<String>,
     /// The verified email addresses of the users that this batch creates.
     verified_addresses: BTreeSet<String>,
+    /// The values in use of each `NameID` claim that occurs in this batch.
+    name_ids: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The cause of a record's error, with its remedy.
@@ -92,6 +94,7 @@ impl Import {
             groups: BTreeMap::new(),
             new_groups: BTreeSet::new(),
             verified_addresses: BTreeSet::new(),
+            name_ids: BTreeMap::new(),
         };
         pass.add_scopes(&records.scopes);
         pass.add_groups(&records.groups);

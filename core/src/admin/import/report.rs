@@ -100,6 +100,8 @@ pub enum Consequence {
     AppAdmitsNobody,
     #[error("needs a new client secret from `symbolon app secret ID`; reason: {0}")]
     SecretLost(String),
+    #[error("shares the NameID claim {0:?} with another user, so neither can sign in to SAML apps that use it")]
+    SharedNameId(String),
 }
 
 impl Consequence {
@@ -124,6 +126,7 @@ impl Consequence {
             Consequence::NewAppsAdded => "new_apps_added",
             Consequence::AppAdmitsNobody => "app_admits_nobody",
             Consequence::SecretLost(_) => "secret_lost",
+            Consequence::SharedNameId(_) => "shared_name_id",
         }
     }
 }

@@ -87,6 +87,7 @@ impl<'a> Pass<'a> {
         {
             consequences.push(Consequence::SharedEmail);
         }
+        self.add_name_ids(&profile, &mut consequences);
         self.changes.extend([Change::put(name.as_str(), &profile)?, Change::put(name.as_str(), &sub)?]);
         self.changes.extend(subjects.into_iter().chain(credentials.changes));
         imported::check_members(state, &self.changes[first_change..])?;
@@ -107,6 +108,22 @@ impl<'a> Pass<'a> {
         self.report.users.created += 1;
         self.notify(&user.location, &name, consequences);
         Ok(())
+    }
+
+    /// Reports each `NameID` claim whose value an existing user, or an earlier one of this batch, also has.
+    fn add_name_ids(&mut self, profile: &Profile, consequences: &mut Vec<Consequence>) {
+        let state = self.on.state;
+        for claim in BTreeSet::from_iter(state.name_id_claims()) {
+            let own = BTreeSet::from_iter(profile.claim_values(claim).iter().map(String::as_str).map(form));
+            if own.is_empty() {
+                continue;
+            }
+            let in_use = self.name_ids.entry(claim.to_owned()).or_insert_with(|| state.claim_values_in_use(claim));
+            if !in_use.is_disjoint(&own) {
+                consequences.push(Consequence::SharedNameId(claim.to_owned()));
+            }
+            in_use.extend(own);
+        }
     }
 
     /// The keys of a new user's groups.
