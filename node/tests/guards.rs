@@ -152,6 +152,46 @@ async fn console_requires_a_fresh_sign_in_for_factors_roles_and_addresses() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
+    let clock = Arc::new(Ahead::default());
+    let world = world(|ports| ports.clock = clock.clone()).await;
+    let (apps, url) = ("/api/admin/clients", "https://sp.example/a");
+    let saml = |id: &str| {
+        json!({
+            "client_id": id, "client_name": id,
+            "saml_entity_id": id, "saml_acs_urls": [url], "saml_name_id": "claim:id",
+        })
+    };
+    for app in
+        [saml("crm"), saml("hr"), json!({ "client_id": "wiki", "client_name": "wiki", "redirect_uris": [url] })]
+    {
+        world.json("POST", apps, Some(app)).await.expect(201);
+    }
+    let mut alice = browser(&world, "alice").await;
+    clock.1.store(16, Ordering::SeqCst);
+    let crm =
+        |source| vec![("name", "Sales"), ("saml_entity_id", "crm"), ("saml_acs_urls", url), ("saml_name_id", source)];
+    let renamed = alice.post("/ui/apps/crm", &crm("claim:id")).await.expect(303);
+    assert!(renamed.header("location").starts_with("/ui/apps/crm"));
+    let mapping =
+        vec![("name", "m"), ("source", "attribute"), ("from", "a"), ("claim", "email"), ("targets", "userinfo")];
+    let forms = [
+        ("/ui/apps/crm", crm("username")),
+        ("/ui/apps/hr/delete", vec![("sure", "hr")]),
+        ("/ui/apps/wiki/claims/mapping", mapping),
+    ];
+    for is_fresh in [false, true] {
+        for (path, fields) in &forms {
+            let before = get(&world, apps).await;
+            let answer = alice.post(path, fields).await.expect(303);
+            assert_eq!(answer.header("location").starts_with("/ui/sign-in"), !is_fresh, "{path}");
+            assert_eq!(get(&world, apps).await != before, is_fresh, "{path}");
+        }
+        alice.password("alice").await.expect(200);
+    }
+}
+
 #[tokio::test]
 async fn prefilled_checkbox_does_not_verify_a_new_address() {
     let world = world(|_| ()).await;

@@ -11,8 +11,8 @@ use crate::login::exposure::Channel;
 use crate::login::{RecheckUser, Rechecked, Session};
 use crate::mutants::{self, Mutant};
 use crate::state::{
-    CellId, Guard, Kind, Member, OffboardingSchedule, Permission, Rejection, StatementKind, TokenDenial, TokenGrant,
-    TokenRole, View, WriteKind, status,
+    CellId, Client, Guard, Kind, Member, OffboardingSchedule, Permission, Rejection, StatementKind, TokenDenial,
+    TokenGrant, TokenRole, View, WriteKind, status,
 };
 use crate::time::Wall;
 
@@ -97,18 +97,32 @@ fn check_session(state: &View, session: &Session, now: Wall, needed: &[Permissio
     }
     // A browser is sent to the sign-in page before it submits a form, so its routes check its freshness.
     let is_stale = !session.in_browser && !session.may_empower(state, now);
-    let is_privileged = needed.iter().any(|it| matches!(it, Permission::Granted(_) | Permission::Never));
-    match is_stale && is_privileged && state.policies().require_recent_sign_in == Some(true) {
+    match is_stale && is_privileged(needed) && state.policies().require_recent_sign_in == Some(true) {
         true => Err(UserDenial::NotRecent.into()),
         false => Ok(()),
     }
+}
+
+fn is_privileged(needed: &[Permission]) -> bool {
+    needed.iter().any(|it| matches!(it, Permission::Granted(_) | Permission::Never))
+}
+
+/// An app's forms are open to a stale browser session, because only the guard can tell which edits are privileged.
+fn check_app_freshness(principal: &Principal, before: &Context<'_>, changes: &[Change]) -> Result<(), Refusal> {
+    let Principal::Session(session) = principal else { return Ok(()) };
+    let is_guarded = |change: &Change| {
+        matches!(change, Change::Put(cell, _) | Change::Remove(cell) if cell.collection == Client::COLLECTION)
+            && is_privileged(&permissions_for(before.state, std::slice::from_ref(change)))
+    };
+    let is_stale = session.in_browser && !session.may_empower(before.state, before.now.wall);
+    if is_stale && changes.iter().any(is_guarded) { Err(UserDenial::NotRecentForApp.into()) } else { Ok(()) }
 }
 
 /// Checks that the caller may make these changes to the state of `before`. The caller's rights are determined again,
 /// because they may have ended while the request was in progress.
 ///
 /// # Errors
-/// As [`Principal::require`].
+/// As [`Principal::require`], or [`UserDenial::NotRecentForApp`].
 pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]) -> Result<(), Refusal> {
     if mutants::on(Mutant::SessionNotRechecked) && matches!(principal.actor(), Actor::User(_)) {
         return Ok(());
@@ -116,9 +130,10 @@ pub fn authorize(principal: &Principal, before: &Context<'_>, changes: &[Change]
     let needed = permissions_for(before.state, changes);
     match changes.iter().all(|change| matches!(change, Change::Pin(_) | Change::Say(StatementKind::Admit, ..))) {
         // The administrators of a joining node's users file may introduce peers before that file is imported.
-        true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed),
-        false => principal.require(before.state, before.now.wall, &needed),
+        true => principal.require(&bootstrap_view(before.state), before.now.wall, &needed)?,
+        false => principal.require(before.state, before.now.wall, &needed)?,
     }
+    check_app_freshness(principal, before, changes)
 }
 
 /// All permissions that these changes require.

@@ -183,6 +183,9 @@ pub enum UserDenial {
          credentials: run `symbolon user reset` on a node's host, and use the link that it prints"
     )]
     RoleWithheld,
+    /// A browser's sign-in is too old for a privileged change to an app.
+    #[error("changing how an app identifies users requires a recent sign-in: sign in again")]
+    NotRecentForApp,
 }
 
 impl From<NameFault> for Refusal {

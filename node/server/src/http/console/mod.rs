@@ -242,7 +242,11 @@ impl Console {
     {
         let wait = wait.or_a_moment();
         let change = |precondition| admin::change(&self.app, admin.provided(precondition), question, &wait);
-        edit.commit(change).await.map_err(|error| self.translated(error))
+        let saved = edit.commit(change).await;
+        if saved.as_ref().is_err_and(|error| error.error == "sign_in_again") && self.must_be_fresh().is_err() {
+            edit.after_sign_in.get_or_init(|| self.address.clone());
+        }
+        saved.map_err(|error| self.translated(error))
     }
 
     /// Changes a membership that needs no confirmation in `view`. A role is granted only if that is still true.

@@ -6,8 +6,8 @@
 mod notes;
 mod snapshot;
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use askama::Template;
 use axum::response::{IntoResponse, Response};
@@ -18,6 +18,7 @@ use symbolon_core::state::View;
 pub(super) use self::snapshot::{EMPTY_LIST, FIELD, FieldKind, PREFILLED, Shown, Snapshot};
 use super::ApiError;
 use super::admin::conditional::MAX_ATTEMPTS;
+use super::login::people::sign_in_for;
 use super::middleware::read::FormFields;
 use super::pages::Pages;
 
@@ -46,6 +47,8 @@ pub(super) struct Edit {
     pub(super) form: FormFields,
     /// The basis for a page that shows `form` again.
     pub(super) basis: Basis,
+    /// The page to return to, if the change was refused until the user signs in again.
+    pub(super) after_sign_in: OnceLock<String>,
     precondition: Precondition,
     is_outdated: AtomicBool,
 }
@@ -82,8 +85,12 @@ pub(super) async fn submit<F: Future<Output: IntoResponse>>(
             Err(error) => return error.into_response(),
         };
         let precondition = Precondition::unchanged(object.clone(), &view);
-        let edit = Arc::new(Edit { view, form, basis, precondition, is_outdated: AtomicBool::new(false) });
+        let (after_sign_in, is_outdated) = (OnceLock::new(), AtomicBool::new(false));
+        let edit = Arc::new(Edit { view, form, basis, after_sign_in, precondition, is_outdated });
         let mut response = save(edit.clone()).await.into_response();
+        if let Some(page) = edit.after_sign_in.get() {
+            return sign_in_for(app, page);
+        }
         if edit.basis.has_conflicts() && response.status() == StatusCode::BAD_REQUEST {
             *response.status_mut() = StatusCode::CONFLICT;
         }

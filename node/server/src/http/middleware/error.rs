@@ -57,7 +57,7 @@ impl From<Refusal> for ApiError {
             Refusal::Denied(UserDenial::Role | UserDenial::RoleWithheld) => {
                 ApiError::new(403, "not_an_admin", message)
             }
-            Refusal::Denied(UserDenial::SessionEnded | UserDenial::NotRecent) => {
+            Refusal::Denied(UserDenial::SessionEnded | UserDenial::NotRecent | UserDenial::NotRecentForApp) => {
                 ApiError::new(403, "sign_in_again", message)
             }
             Refusal::Unavailable => ApiError::new(503, "unavailable", message).retry(),

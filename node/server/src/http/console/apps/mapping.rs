@@ -225,11 +225,6 @@ async fn save(console: &Console, id: &str, name: &str, edit: Arc<Edit>) -> Resul
     let (stored, is_new) = (client.claim_mappings.get(name), form.get("new").is_some());
     let before = initial(stored.filter(|_| !is_new), form.get("source")).ok_or_else(|| none(console))?;
     let after = form.get("remove").is_none().then(|| submitted(form, &before));
-    let parsed = after.clone().and_then(|it| serde_json::from_value::<ClaimMapping>(it).ok());
-    // One mapping can override another, so all of the app's mappings count.
-    if parsed.iter().chain(client.claim_mappings.values()).any(ClaimMapping::redefines_identity) {
-        console.must_be_fresh()?;
-    }
     let problems = if is_new && stored.is_some() {
         Problems::one("name", console.app.text.mappings.name_taken().plain())
     } else {
