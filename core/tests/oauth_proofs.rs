@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use sha2::Sha256;
 use symbolon_core::ask::{Outcome, Work};
 use symbolon_core::state::{Client, ClientAuthMethod, SharedSecrets};
+use symbolon_core::time::Wall;
 
 use crate::oauth_fixture::flow::{APP, Flow, VERIFIER, later, present};
 use crate::oauth_fixture::foreign::ForeignSigner;
@@ -160,6 +161,38 @@ fn a_bound_token_is_good_only_with_its_key() {
     flow.world.now = later(301);
     let (code, late) = (flow.code(), key.proof(&flow.world, at_token, None, dated));
     assert_eq!(redeem(&mut flow, &code, Some(late)).map(drop), Err("use_dpop_nonce"));
+}
+
+#[test]
+fn proof_cannot_be_replayed_during_its_last_valid_second() {
+    for (has_nonce, last_s, expired) in [(false, 60, "invalid_dpop_proof"), (true, 300, "use_dpop_nonce")] {
+        let (mut flow, key) = (Flow::new(), ForeignSigner::new(40));
+        let nonce = symbolon_core::oauth::fresh_nonce(&flow.world.view, flow.world.reading(), &flow.world.crypto);
+        let other = json!({ "nonce": nonce.filter(|_| has_nonce) });
+        let [used, unused] = [(); 2].map(|()| key.proof(&flow.world, ("POST", "/token"), None, other.clone()));
+        let mut send = |proof: &str, now: Wall| {
+            flow.world.now = now;
+            flow.token_with(&basic("app", SECRET), "grant_type=client_credentials", Some(proof.to_owned())).map(drop)
+        };
+        assert_eq!(send(&used, NOW), Ok(()));
+        for offset_ms in [0, 1, 999] {
+            assert_eq!(send(&used, Wall(later(last_s).0 + offset_ms)), Err("invalid_dpop_proof"), "{offset_ms} ms");
+        }
+        assert_eq!(send(&unused, Wall(later(last_s).0 + 999)), Ok(()));
+        assert_eq!(send(&used, later(last_s + 1)), Err(expired));
+    }
+}
+
+#[test]
+fn assertion_cannot_be_replayed_by_a_request_that_is_overtaken_at_its_expiry() {
+    let (mut world, key) = (World::new(), ForeignSigner::new(40));
+    world.register("signer", signer_client(&key));
+    let used = key.assertion(&world, "signer", json!({}));
+    assert_eq!(token_by(&world, &used), Ok(()));
+    world.now = Wall(later(60).0 + 1);
+    assert_eq!(token_by(&world, &key.assertion(&world, "signer", json!({}))), Ok(()));
+    world.now = Wall(later(60).0 - 1);
+    assert_eq!(token_by(&world, &used), Err("invalid_client"));
 }
 
 #[test]

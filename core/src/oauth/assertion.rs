@@ -12,7 +12,6 @@ use super::near_miss::{NearMiss, explained};
 use super::once::Once;
 use crate::ask::{Context, Stop};
 use crate::state::{Client, ClientAuthMethod, REALM_ENDPOINTS};
-use crate::time::Wall;
 
 /// The value of `client_assertion_type`.
 const TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
@@ -75,7 +74,7 @@ impl<'a> Assertion<'a> {
             let problem = explained!("the client assertion's aud claim does not identify this server", near_miss);
             return Err(OAuthError::invalid_client(problem).into());
         }
-        Ok(is_made && once.is_first(on, self.client(), name, Wall::from_seconds(ends))?)
+        Ok(is_made && once.is_first(on, self.client(), name, ends)?)
     }
 
     fn is_made_with_secret(&self, on: &Context<'_>) -> bool {

@@ -14,7 +14,7 @@ use super::sealed::{self, SealedKind};
 use crate::ask::{Context, Known};
 use crate::crypto::Crypto;
 use crate::state::{REALM_ENDPOINTS, View};
-use crate::time::{Now, Wall};
+use crate::time::Now;
 use crate::uri::dpop_target;
 
 /// A DPoP proof is accepted for this long after its nonce was made.
@@ -89,7 +89,7 @@ impl KeyProof {
         let key = key
             .and_then(thumbprint)
             .ok_or(wrong("the signature cannot be verified with the key in the jwk header"))?;
-        match self.once.is_first(on, &key, name, Wall::from_seconds(ends)) {
+        match self.once.is_first(on, &key, name, ends) {
             Ok(true) => Ok(key),
             Ok(false) => Err(wrong("it has already been used")),
             Err(_) => Err(BadProof::Full),
