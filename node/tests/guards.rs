@@ -192,6 +192,28 @@ async fn app_forms_require_a_fresh_sign_in_only_for_guarded_changes() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn roles_that_an_app_receives_as_groups_require_a_fresh_sign_in() {
+    let clock = Arc::new(Ahead::default());
+    let world = world(|ports| ports.clock = clock.clone()).await;
+    let app = json!({
+        "client_name": "wiki", "redirect_uris": ["https://wiki.example/back"],
+        "claim_mappings": { "roles": { "source": "realm_roles", "claim": "groups" } },
+    });
+    world.json("POST", "/api/admin/clients", Some(app)).await.expect(201);
+    add_user(&world, "ben").await;
+    let mut alice = browser(&world, "alice").await;
+    clock.1.store(16, Ordering::SeqCst);
+    for is_fresh in [false, true] {
+        for (name, is_refused) in [("realm_roles", !is_fresh), ("unit", false)] {
+            let fields = [("claim", name), ("value", "staff"), ("attribute", "yes")];
+            let answer = alice.post("/ui/people/ben/claims", &fields).await.expect(303);
+            assert_eq!(answer.header("location").starts_with("/ui/sign-in"), is_refused, "{name}");
+        }
+        alice.password("alice").await.expect(200);
+    }
+}
+
 #[tokio::test]
 async fn prefilled_checkbox_does_not_verify_a_new_address() {
     let world = world(|_| ()).await;

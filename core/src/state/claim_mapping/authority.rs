@@ -65,9 +65,10 @@ impl Client {
 }
 
 impl View {
-    /// Whether some app identifies users by the attribute or custom claim with this name.
+    /// Whether some app identifies users or their groups by the attribute or custom claim with this name.
     pub fn is_identity_attribute(&self, name: &str) -> bool {
         self.mapping_apps().flat_map(Client::identity_attributes).chain(self.name_id_claims()).any(|it| it == name)
+            || self.mapping_apps().flat_map(Client::group_attributes).any(|it| it == name)
     }
 
     /// Whether an app could take this group path or role for a role group.
