@@ -519,7 +519,7 @@ def around(stage, person):
         person.see("This link is no longer valid")
         person.read("If you can already sign in")
         person.look("around-dead")
-    person.press("sign in")
+    person.press("go to your account")
     person.see(person.name)
     desk.open("/ui/account")
     desk.see("Sign in")
