@@ -119,6 +119,7 @@ def connect_another(stage, person):
     become_administrator(stage, person)
     person.open("/ui/apps/new")
     person.give_password()
+    person.see("Connect an app")
     for is_tested in ("true", "false"):
         expect(person.page.locator(f"[data-tested={is_tested}]").first).to_be_visible()
     person.look("app-catalog")
