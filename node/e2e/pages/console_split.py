@@ -80,10 +80,8 @@ def split(stage, person):
     nodes[1].process.wait()
     newcomer = invite(stage, person)
     newcomer.open(way_to_grafana(stage, person))
-    # A node that is cut off cannot know that nobody let the newcomer in elsewhere.
-    newcomer.see("Temporarily unavailable")
-    # That page retries by itself, and would leave for Grafana in the middle of a later step.
-    newcomer.open("/ui/my-apps")
+    # Lookups skip unreachable peers, so the node decides from its own state.
+    newcomer.see("You do not have access to Grafana")
     person.open(f"/ui/people/{newcomer.name}")
     person.fill("App to check", "Grafana")
     person.press("Check access")
